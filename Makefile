@@ -1,6 +1,6 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install dist deb tarball image test test-all check soak coverage format sim \
-  mutations suites screenshots record-release bench deps deps-test clean
+  model-check mutations suites screenshots record-release bench deps deps-test clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
@@ -20,6 +20,9 @@ make format         format the sources
 make sim NAME=raft SEED=n
                     replay one simulation (VERBOSE=1, MIX=name). NAME is one of:
                     $(SIMULATIONS)
+make model-check    search the failover of Redis shards: for the planted bugs, then with every
+                    placement of two faults, and of three for an hour (MINUTES=n; FAULTS=2: only
+                    two faults; REPLAY=path: one run, with its events)
 make mutations      plant bugs in the protocols, and show which tests find them
 make suites         run the test suites of Redis, memcached and redis-py, and real applications,
                     through quorate (more than 80 min)
@@ -99,6 +102,17 @@ sim: SIMULATION = $(call name,raft,$(SIMULATIONS))_simulation
 sim:
 	@$(RELEASE) $(SIMULATION) >&2
 	@build/$(SIMULATION) --seed $(or $(SEED),1) $(if $(MIX),--mix $(MIX)) $(if $(VERBOSE),--verbose)
+model-check: deps
+	@$(RELEASE) shards_simulation >&2
+ifdef REPLAY
+	@build/shards_simulation --search --path $(REPLAY) --verbose
+else
+ifndef FAULTS
+	@$(RELEASE) shards_mutations >&2
+	@build/shards_mutations --search
+endif
+	@build/shards_simulation --search --faults $(or $(FAULTS),3) --seconds $$((60 * $(or $(MINUTES),60)))
+endif
 mutations: deps-test
 	@tests/soak mutations
 suites: deps-test build

@@ -289,6 +289,7 @@ class Backend {
 
   /// a shard's primary: commands wait for their outcome (relay/shards/settlement.h)
   bool has_requests_in_doubt = false;
+  uint8_t history = 0;  ///< a shard's primary: MarkerTracker::history(); else 0
   /// redis: busy-reply-threshold is above its default; from a handshake
   bool is_busy_late = false;
   bool refuses_echo = false;              ///< redis: sync markers take the form that needs no ECHO

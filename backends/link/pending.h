@@ -38,6 +38,8 @@ struct Pending {
   bool needs_no_acks : 1 = false;  ///< the keys are "async", in a pool that also has "all"
   /// A client's script may have written the errors in the reply (relay/backends/script_errors.h).
   bool runs_script : 1 = false;
+  /// Not 0 for a write that a failover has not kept: the Backend::history that lacks it.
+  uint8_t missing_from : 8 = 0;
   uint8_t wrong_types = 0;  ///< redis: the wire::ReplyTypes that the reply cannot have
   uint8_t receiver = 0;     ///< kReceiver: the id of a relay::Receiver
 };

@@ -60,6 +60,31 @@ std::vector<uint64_t> outdated_connections(std::string_view clients, uint32_t fe
   return ids;
 }
 
+std::string leader_name(const LeaderTerm& leader, uint64_t number) {
+  std::string name(kLeaderName);
+  for (const uint64_t part : {leader.cluster, leader.generation, leader.term})
+    name += std::to_string(part) + ':';
+  return name + std::to_string(number);
+}
+
+std::vector<uint64_t> earlier_leader_connections(std::string_view clients, const LeaderTerm& leader,
+                                                 const std::function<bool(uint64_t)>& is_in_use) {
+  std::vector<uint64_t> ids;
+  for_each_name(clients, [&](uint64_t id, std::string_view name) {
+    if (!name.starts_with(kLeaderName)) return;
+    name.remove_prefix(kLeaderName.size());
+    const auto next = [&] {
+      return base::parse_integer<uint64_t>(base::cut_at(name, ':')).value_or(0);
+    };
+    if (next() != leader.cluster) return;
+    const uint64_t generation = next();
+    const std::pair term(generation, next());
+    const std::pair own(leader.generation, leader.term);
+    if (term < own || (term == own && !is_in_use(next()))) ids.push_back(id);
+  });
+  return ids;
+}
+
 std::string migration_suffix(std::string_view pool, uint64_t epoch) {
   std::string suffix = "/";
   base::append_number(suffix.append(pool).append(":"), epoch);

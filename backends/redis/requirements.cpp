@@ -29,7 +29,9 @@ constexpr Purpose kForReplication{"with which the cluster controls replication",
 constexpr Purpose kForQuorum{"with which a quorum pool stores and copies its keys", Need::kOfCopy};
 constexpr Purpose kForExpiry{"as which a replica receives the expiry of keys", Need::kOfReplica};
 constexpr Purpose kForDrain{"which backend drain needs"};
-constexpr Purpose kForFencing{"with which the cluster fences proxies with an old map"};
+constexpr Purpose kForFencing{
+    "without which a fence closes all connections, and a leader's late command can put old "
+    "settings back"};
 constexpr Purpose kForListing{
     "which SCAN, KEYS, DBSIZE, RANDOMKEY and FLUSHALL need in a pool with shards"};
 constexpr Purpose kForScripts{"without which a script is not retried after a failover"};

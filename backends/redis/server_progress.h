@@ -24,7 +24,8 @@ struct ServerProgress {
   uint64_t backlog_begin = 0;  ///< the oldest offset that PSYNC can ask for; 0 without a backlog
   uint64_t backlog_size = 0;
   uint64_t writes = 0;  ///< successful calls of commands that write, or that quorate does not know
-  uint64_t keys = 0;    ///< in all databases
+  uint64_t rewrites = 0;  ///< successful calls of CONFIG REWRITE
+  uint64_t keys = 0;      ///< in all databases
   uint64_t data_bytes = 0;
   /// The keys that the server has loaded from its disk; `keys` if the server does not tell.
   uint64_t loaded_keys = 0;

@@ -87,7 +87,9 @@ struct ActionWriter {
   void operator()(const failover::SetDisklessLoad& action) const {
     set("repl-diskless-load", action.value);
   }
+  void operator()(const failover::RewriteConfig&) const { commands.add({"CONFIG", "REWRITE"}); }
   void operator()(const failover::KillClients& action) const {
+    if (action.ids.empty()) commands.add({"CLIENT", "KILL", "TYPE", "normal"});
     for (const uint64_t id : action.ids) commands.add({"CLIENT", "KILL", "ID", std::to_string(id)});
   }
 };
@@ -127,6 +129,7 @@ Pipeline commands_of(const failover::ServerCommand& command, const ReplicationAd
   if (command.max_memory != 0) writer.set("maxmemory", "0");
   if (command.min_replicas != 0) writer.set("min-replicas-to-write", "0");
   commands.add({wire::own_spelling("MULTI")});
+  if (command.kills_clients) writer(failover::KillClients{});
   std::visit(writer, command.action);
   if (command.claim) writer.set(cluster::kClaimSetting, to_text(*command.claim));
   commands.add({wire::own_spelling("EXEC")});

@@ -267,6 +267,7 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
   take_info(server_state, info);
   if (seen.has_migration_fence && server_state.keys != 0) --server_state.keys;
   if (server_state.has_sequence_key && server_state.keys != 0) --server_state.keys;
+  if (cluster::has_data_ids(view.text) && server_state.keys != 0) --server_state.keys;
   if (!is_complete || server_state.run_id.empty()) {
     return base::Failure{std::string("INFO lacks the run_id, the role or the databases")};
   }
@@ -276,7 +277,11 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
   for (const std::string_view name : kSettingNames) values[name] = reader.next_value().text;
   server_state.settings = settings_in(std::move(values));
   server_state.first_error = reader.first_error();
-  if (poll.counts_writes) server_state.writes = read_progress(reader.next().text).writes;
+  if (poll.counts_writes) {
+    const ServerProgress counts = read_progress(reader.next().text);
+    server_state.writes = counts.writes;
+    server_state.rewrites = counts.rewrites;
+  }
   if (poll.fence == 0) return seen;
   if (const wire::RespTree clients = reader.next(); clients.kind == ReplyKind::kText) {
     server_state.outdated = outdated_connections(clients.text, poll.fence, poll.is_former_primary);

@@ -312,7 +312,14 @@ struct NoteUnmarked {  ///< sets Backend::unmarked_data; skips the backends that
     std::string data;
     bool was_forged = false;  ///< raises Backend::forgeries
   };
+  struct DataId {  ///< sets Backend::data_id and refuses_data_id, unless the address has changed
+    BackendSerial backend{};
+    std::string address;
+    uint64_t id = 0;
+    bool is_refused = false;
+  };
   std::vector<Server> servers;
+  std::vector<DataId> ids{};
 };
 
 struct NotePersistence {  ///< sets Backend::persistence; skips a server that may not be recorded

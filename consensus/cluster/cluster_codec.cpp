@@ -118,6 +118,7 @@ struct Format {
        m.released, m.removed_shard);
     io.unbounded(m.protected_after, m.apply_errors);
     if (io.version() >= 4) io(m.own_diskless_load, m.in_sync_until);
+    if (io.version() >= 4) io.unbounded(m.rewrites);
   }
   static void fields(auto& io, Is<Rollback> auto& m) {
     io(m.from_view, m.to_view);
@@ -207,6 +208,8 @@ struct Format {
     io(m.serial, m.pool, m.spec, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
        m.flaps);
     if (io.version() >= 3) io(m.join_refusal, m.adopted, m.evidence, m.evidence_cleared);
+    if (io.version() >= 4) io.unbounded(m.data_id);
+    if (io.version() >= 4) io(m.refuses_data_id);
     if (io.version() >= 4)
       io(m.unmarked_data, m.forgeries, m.former_incarnation, m.persistence, m.saves, m.replaces);
   }
@@ -325,7 +328,12 @@ struct Format {
   static void fields(auto& io, Is<NoteUnmarked::Server> auto& m) {
     io(m.backend, m.data, m.was_forged);
   }
-  static void fields(auto& io, Is<NoteUnmarked> auto& m) { io(m.servers); }
+  static void fields(auto& io, Is<NoteUnmarked::DataId> auto& m) {
+    io(m.backend, m.address);
+    io.unbounded(m.id);
+    io(m.is_refused);
+  }
+  static void fields(auto& io, Is<NoteUnmarked> auto& m) { io(m.servers, m.ids); }
   static void fields(auto& io, Is<BeginDrill> auto& m) {
     io(m.nonce, m.least_number, m.ttl_ms, m.what);
   }

@@ -322,11 +322,15 @@ struct Backend {
   Origin adopted{};          ///< data of this origin counts as the backend's own (AdoptServers)
   FaultEvidence evidence{};  ///< the first one; only an operator clears it
   uint32_t evidence_cleared = 0;  ///< how often an operator has done that
-  /// In a Redis pool that writes no marks: the process and its data when the leader last saw no
+  /// In a Redis pool without replicas: the process and its data when the leader last saw no
   /// foreign mark there. A mark that appears in the same data is forged.
   std::string unmarked_data{};
-  uint32_t forgeries = 0;      ///< how often the leader has deleted such a mark
-  Nonce former_incarnation{};  ///< the one that the backend has lost; zero while it is admitted
+  uint32_t forgeries = 0;  ///< how often the leader has deleted such a mark
+  /// In such a pool: the data id that the server must show, if it shows any (data_mark.h). 0 until
+  /// the server has run a script.
+  uint64_t data_id = 0;
+  bool refuses_data_id = false;  ///< the leader cannot write that id
+  Nonce former_incarnation{};    ///< the one that the backend has lost; zero while it is admitted
   /// What the leader saw last in the settings of the Redis server. It outlives a restart, so it
   /// tells what the server's files can hold (changes/persistence_changes.cpp).
   Persistence persistence = Persistence::kUnknown;

@@ -31,9 +31,10 @@
 //                     notes of CopyAlarms
 //                     MACs in marks and claims at servers (data_mark.h), Shard::mark_key,
 //                     NoteUnmarked, Backend::unmarked_data and forgeries,
+//                     data ids (data_mark.h), Backend::data_id and refuses_data_id,
 //                     JoinRefusal::is_mark_changed and ignored, ManagedServer::own_diskless_load
-//                     Backend::persistence, ManagedServer::in_sync_until, Rollback::sequence,
-//                     Shard::given_up
+//                     Backend::persistence, ManagedServer::in_sync_until and rewrites,
+//                     Rollback::sequence, Shard::given_up
 //                     PoolSpec::is_becoming_none, Pool::removed_view, Shard::was_none,
 //                     NoteOrphans with since 0
 //                     Migration::cutover_epoch, skips_saves, is_forced and lost_nodes,

@@ -77,6 +77,28 @@ std::optional<DataMark> parse_mark(std::string_view text) {
   return mark;
 }
 
+uint64_t data_id_in(std::string_view value, const Nonce& cluster) {
+  const std::string name = ' ' + hexadecimal(cluster.high) + '=';
+  const size_t at = has_data_ids(value) ? value.rfind(name) : std::string_view::npos;
+  if (at == std::string_view::npos) return 0;
+  value.remove_prefix(at + name.size());
+  return base::parse_integer<uint64_t>(base::cut_at(value, ' ')).value_or(0);
+}
+
+std::string with_data_id(std::string_view value, const Nonce& cluster, uint64_t id) {
+  const std::string name = hexadecimal(cluster.high) + '=';
+  const std::string own = name + std::to_string(id);
+  if (base::cut_at(value, ' ') != "ids") value = {};
+  std::string others;
+  while (!value.empty()) {
+    const std::string_view one = base::cut_at(value, ' ');
+    if (!one.starts_with(name)) others.append(one).push_back(' ');
+  }
+  std::string_view kept = others;
+  while (kept.size() + own.size() + 4 > kMaxMarkBytes) base::cut_at(kept, ' ');
+  return "ids " + std::string(kept) + own;
+}
+
 DataMark with_mac(DataMark mark, uint32_t generation, const Nonce& key) {
   mark.layout = key ? uint64_t{generation} << kMacBits : 0;
   if (key) mark.layout |= base::siphash(key.low, key.high, to_text(mark)) >> (64 - kMacBits);

@@ -11,6 +11,11 @@
 // things show which marks are true: the MAC in a shard's mark, and the Claim in the server's
 // settings, which no script can change.
 //
+// A `none` pool may share its servers, so it writes only a *data id* into that key, one for each
+// cluster. The map tells which id each backend must have. No release takes this value for a mark.
+//
+//   ~q:view = "ids CLUSTER=ID CLUSTER=ID"
+//
 // A shard of `all` whose servers keep files has the *sequence number* ~q:seq beside the mark. The
 // leader sets it only together with a higher view, and a worker raises it behind each write that it
 // acknowledges (docs/internals/shards.md). It tells which of two copies is newer.
@@ -78,6 +83,13 @@ struct DataMark {
 std::string to_text(const DataMark& mark);
 /// Returns nullopt if `text` is not a mark. `text` may be hostile.
 std::optional<DataMark> parse_mark(std::string_view text);
+
+/// `value` is that of kViewKey, and may be hostile.
+inline bool has_data_ids(std::string_view value) { return value.starts_with("ids "); }
+/// Returns the data id of `cluster`, or 0.
+uint64_t data_id_in(std::string_view value, const Nonce& cluster);
+/// Returns `value` with one more id. If that is too long for kMaxMarkBytes, the oldest ids go.
+std::string with_data_id(std::string_view value, const Nonce& cluster, uint64_t id);
 
 /// Returns the mark of a shard with `generation` and 32 bits of its MAC under `key`. That is
 /// enough, because each guess takes a poll of the leader. Without a key, the mark gets neither.

@@ -17,6 +17,8 @@ enum class ShardMutation : uint16_t {
   kIgnoreProcess,
   kPromoteFlushedReplica,
   kRewriteViewAtOnce,
+  kCommandOnNewConnection,
+  kKeepSavedPassword,
   kAwaitInSameView,
   kRestartedPrimaryStays,
   kDropWithoutPrimary,

@@ -20,8 +20,12 @@ MarkCheck::Verdict MarkCheck::judge(const std::optional<DataMark>& mark,
     // The leader may be about to replace the mark of a removed pool.
     if (has_copies) return {whose, view == 0 && found.cluster == own.cluster};
     if (is_in_use) {
-      return {whose + ": use another server; or, to serve this data here, delete its key " +
-              std::string(kViewKey)};
+      const bool was_fenced = mark->view != 0 && mark->fence > mark->view;
+      return {whose +
+              (was_fenced ? ", but has left that shard, so its keys may be old: name the shard's "
+                            "last primary first; only to serve the old keys"
+                          : ": use another server; or, to serve this data here") +
+              ", delete its key " + std::string(kViewKey)};
     }
   }
   if (known_fence > view && !mutated(ShardMutation::kProxyIgnoresFence)) {
@@ -41,6 +45,12 @@ std::optional<std::string> MarkCheck::refusal_for_deleting(
   std::string refusal = strict.judge(mark, known_fence).refusal;
   if (refusal.empty()) return std::nullopt;
   return refusal;
+}
+
+std::optional<std::string> MarkCheck::refusal_for_data_id(std::string_view value) const {
+  const uint64_t found = data_id != 0 ? data_id_in(value, own.cluster) : 0;
+  if (found == 0 || found == data_id) return std::nullopt;
+  return "the server has the data of another backend";
 }
 
 MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend) {
@@ -63,6 +73,7 @@ MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend) {
   check.next_pool = map.next_pool;
   check.forgeries = backend.forgeries;
   check.ignored = backend.join_refusal.ignored;
+  if (!map.pools.at(backend.pool).is_released()) check.data_id = backend.data_id;
   return check;
 }
 

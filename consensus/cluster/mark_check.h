@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "consensus/cluster/data_mark.h"
@@ -34,6 +35,7 @@ struct MarkCheck {
   uint32_t next_pool = 0;           ///< likewise: pools from this serial on are newer than the map
   uint32_t forgeries = 0;           ///< likewise: Backend::forgeries
   Origin ignored{};                 ///< likewise: JoinRefusal::ignored
+  uint64_t data_id = 0;             ///< likewise: Backend::data_id
 
   explicit operator bool() const { return static_cast<bool>(own); }
 
@@ -47,6 +49,8 @@ struct MarkCheck {
   /// Returns why the cluster must not move or delete the server's keys, or nullopt. No mark is
   /// ignored.
   std::optional<std::string> refusal_for_deleting(const std::optional<DataMark>& mark) const;
+  /// Returns why the server must not be used at all, or nullopt. `value` is that of kViewKey.
+  std::optional<std::string> refusal_for_data_id(std::string_view value) const;
 };
 
 MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend);

@@ -91,6 +91,9 @@ struct ManagedServer {
   static constexpr uint32_t kNotProtected = UINT32_MAX;
   /// The value of `protected_after` if no server can have more of that view than the primary.
   static constexpr uint64_t kHasAllOfView = UINT64_MAX;
+  /// The values of `rewrites` if the server's file has no password, and if it must be rewritten.
+  static constexpr uint64_t kNoPassword = UINT64_MAX;
+  static constexpr uint64_t kSavedPassword = UINT64_MAX - 1;
 
   /// The process that was admitted last. The backend may be gone.
   ShardServer server;
@@ -116,6 +119,9 @@ struct ManagedServer {
   std::string own_diskless_load{};
   /// The view in which the server ceased to be the primary, awaited or in sync; 0 if unknown.
   uint32_t in_sync_until = 0;
+  /// ServerState::rewrites before the server got a replication password. It is set until the server
+  /// is in sync, because a later CONFIG REWRITE has saved that password.
+  uint64_t rewrites = kNoPassword;
 
   bool operator==(const ManagedServer&) const = default;
 };

@@ -4,6 +4,7 @@
 
 #include "consensus/cluster/changes/faulty_servers.h"
 #include "consensus/cluster/failover_mutation.h"
+#include "consensus/failover/managed_servers.h"
 #include "consensus/failover/recovery.h"
 
 namespace quorate::failover {
@@ -19,11 +20,28 @@ std::string name_of(const Software& software) {
          '.' + std::to_string(software.release % 100);
 }
 
-std::string advice_to_empty(const ServerState& server) {
-  const bool needs_replicas = server.settings.limits.min_replicas != 0;
-  return std::string(server.is_replica ? "send it REPLICAOF NO ONE, " : "") +
-         (needs_replicas ? "set min-replicas-to-write to 0, " : "") +
-         cluster::advice_to_flush(server.keys);
+/// Returns false if the process has run no write command, or none since it was a replica. Keys that
+/// expire move the offset, but they are no commands.
+bool may_have_taken_writes(const ServerState& seen) {
+  return !seen.is_replica && seen.writes.value_or(0) != 0 &&
+         (seen.former_replid.empty() || seen.offset != seen.former_end);
+}
+
+/// Returns nullopt if the writes of `part` end in a stream that `whole` does not know.
+std::optional<bool> contains_by_offset(const ServerState& whole, const ServerState& part) {
+  const cluster::StreamEnd end = end_of_writes(part);
+  if (end.replid.empty()) return std::nullopt;
+  if (end.replid == whole.replid) return end.offset <= whole.offset;
+  if (end.replid == whole.former_replid) return end.offset <= whole.former_end;
+  return std::nullopt;
+}
+
+/// Nobody has watched a removed server, so only its offset can show that it is an old copy.
+bool is_unproven_copy(const cluster::Shard& shard, const ServerState& primary,
+                      const ServerState& server) {
+  const bool is_judged_by_recovery = server.view <= shard.recovery.last_view;
+  return shard.mark_key && !server.is_replica && !is_judged_by_recovery &&
+         !contains_by_offset(primary, server).value_or(false);
 }
 
 std::optional<std::string> refusal_for_data(const cluster::Shard& shard, const ServerState& primary,
@@ -40,28 +58,50 @@ std::optional<std::string> refusal_for_data(const cluster::Shard& shard, const S
   if (is_protected(shard, backend, server)) {
     return "has keys that its primary lost in a restart: " + flush;
   }
-  if (known != nullptr && (has_data_of_shard(*known, server) ||
-                           (!known->released.is_set && are_related(primary, server)))) {
+  if (server.is_replica && server.replid == primary.replid) return std::nullopt;
+  const bool is_unverified = std::ranges::count(shard.unverified, backend) > 0 ||
+                             has_own_writes(shard, primary, backend, server);
+  if (known != nullptr && !is_unverified &&
+      (has_data_of_shard(*known, server) ||
+       (!known->released.is_set && are_related(primary, server)))) {
     return std::nullopt;
   }
-  if (server.is_replica && server.replid == primary.replid) return std::nullopt;
   if (server.view > shard.view) {
     return "has keys of a newer view than this shard has reached, so they may be newer than the "
            "primary's: " +
            flush;
   }
-  const bool is_unverified = std::ranges::count(shard.unverified, backend) > 0;
-  if ((server.view != 0 && !is_unverified) || mutated(cluster::ShardMutation::kAdmitServerWithKeys))
+  // The opening of the shard has compared the adopted servers.
+  const bool is_adopted = primary.mark.origin && server.mark.origin != primary.mark.origin;
+  if ((server.view != 0 && !is_unverified &&
+       (is_adopted || !is_unproven_copy(shard, primary, server))) ||
+      mutated(cluster::ShardMutation::kAdmitServerWithKeys)) {
     return std::nullopt;
+  }
   if (primary.keys == 0) {
     return "has " + std::to_string(server.keys) +
            " keys, and its primary has none: to serve these "
            "keys, remove the primary with quorate backend remove --force";
   }
+  if (server.view != 0 && is_adopted) {
+    return "may have writes that its primary lacks, and nothing shows which copy is right: to "
+           "serve this one and give up the other, remove the shard's other servers with quorate "
+           "backend remove --force; otherwise " +
+           flush;
+  }
+  if (server.view != 0)
+    return "may have taken writes outside its shard, which a join would delete: " + flush;
   return "has other keys, which a join would delete: use an empty server, or " + flush;
 }
 
 }  // namespace
+
+std::string advice_to_empty(const ServerState& server) {
+  const bool needs_replicas = server.settings.limits.min_replicas != 0;
+  return std::string(server.is_replica ? "send it REPLICAOF NO ONE, " : "") +
+         (needs_replicas ? "set min-replicas-to-write to 0, " : "") +
+         cluster::advice_to_flush(server.keys);
+}
 
 bool are_related(const ServerState& one, const ServerState& other) {
   const auto is_shared = [&](const std::string& replid) {
@@ -74,6 +114,50 @@ uint64_t offset_of_data(const ServerState& server) {
   // A server that loads a snapshot as a primary begins a new stream, and its expired keys move on.
   const uint64_t offset = server.is_replica ? server.offset : server.former_end;
   return offset > 1 ? offset : 0;
+}
+
+cluster::StreamEnd end_of_writes(const ServerState& seen) {
+  // Expired keys move the offset of a server that has loaded a snapshot, and was not used since.
+  const bool is_unused =
+      seen.offset == seen.former_end ||
+      (!seen.has_known_data && seen.settings.claim.view == 0 && !may_have_taken_writes(seen));
+  if (!seen.is_replica && !seen.former_replid.empty() && is_unused)
+    return {seen.former_replid, seen.former_end};
+  return {seen.replid, seen.offset};
+}
+
+bool contains(const ServerState& whole, const ServerState& part) {
+  if (const std::optional<bool> answer = contains_by_offset(whole, part)) return *answer;
+  const cluster::DataMark& mark = whole.mark;
+  if (mark.view == 0 || generation_of(part.mark) != generation_of(mark) ||
+      may_have_taken_writes(part)) {
+    return false;
+  }
+  // Each primary term raises the fence, so the views from there on are of one primary.
+  if (part.view != mark.view)
+    return mark.fence != 0 && part.view >= mark.fence && part.view < mark.view;
+  return part.sequence != 0 && part.sequence <= whole.sequence;
+}
+
+bool has_own_writes(const cluster::Shard& shard, const ServerState& primary,
+                    cluster::BackendSerial backend, const ServerState& server) {
+  const cluster::ManagedServer* known = shard.find_managed(backend);
+  if (known == nullptr || !may_have_taken_writes(server) ||
+      mutated(cluster::ShardMutation::kOverwriteOutsideWrites)) {
+    return false;
+  }
+  if (server.run_id != known->server.run_id) return true;
+  if (const cluster::Checkpoint& last = known->released; last.is_set) {
+    // CONFIG RESETSTAT may have lowered the count.
+    return server.writes < last.writes ? server.offset != last.offset
+                                       : server.writes != last.writes;
+  }
+  // The leader detaches a diverged replica, and sets no claim if that has no usable mark.
+  if (known->has_diverged && refuses_writes(server)) return false;
+  // Somebody else has detached this replica: the claim has a view if the leader did, or if the
+  // server was the primary.
+  return shard.mark_key && server.settings.is_ours && server.settings.claim.view == 0 &&
+         server.replid != primary.former_replid;
 }
 
 bool is_protected(const cluster::Shard& shard, cluster::BackendSerial backend,

@@ -12,12 +12,26 @@
 
 namespace quorate::failover {
 
+/// Returns the steps by which an operator empties the server.
+std::string advice_to_empty(const ServerState& server);
+
 /// Returns true if the data of one server has come from the other, or both from a third.
 bool are_related(const ServerState& one, const ServerState& other);
 
 /// Returns how far the server's data reaches in the stream that it came from, or 0 if that is
 /// unknown, as after a start from an append-only file.
 uint64_t offset_of_data(const ServerState& server);
+
+/// Returns where the server's writes end.
+cluster::StreamEnd end_of_writes(const ServerState& seen);
+
+/// Returns true if the offsets, or else the marks and sequence numbers, prove that `whole` has each
+/// write of `part`. REQUIRES: a sequence number is 0 unless it has counted each write.
+bool contains(const ServerState& whole, const ServerState& part);
+
+/// Returns true if a server that the shard knows may have taken writes outside the shard.
+bool has_own_writes(const cluster::Shard& shard, const ServerState& primary,
+                    cluster::BackendSerial backend, const ServerState& server);
 
 /// Returns true if the server may have the only copy of writes that its primary has lost.
 bool is_protected(const cluster::Shard& shard, cluster::BackendSerial backend,

@@ -83,11 +83,13 @@ bool is_not_ahead(const cluster::Shard& shard, const ServerState* one, const Ser
 }
 
 int compare_sequences(const ServerState& one, const ServerState& other) {
-  if (one.view != other.view || one.sequence == 0 || other.sequence == 0 ||
-      one.sequence == other.sequence || mutated(cluster::ShardMutation::kIgnoreSequence)) {
+  const uint64_t own = std::max(one.sequence, one.partial_sequence);
+  const uint64_t others = std::max(other.sequence, other.partial_sequence);
+  if (one.view != other.view || one.view == 0 || own == 0 || others == 0 || own == others ||
+      mutated(cluster::ShardMutation::kIgnoreSequence)) {
     return 0;
   }
-  return one.sequence > other.sequence ? 1 : -1;
+  return own > others ? 1 : -1;
 }
 
 DataOrder::DataOrder(const ShardServers& servers, bool is_demoted)

@@ -11,6 +11,20 @@ namespace {
 /// The time that the servers have to answer, and a replica to apply what it has received.
 constexpr std::chrono::milliseconds kChoosingTime{300};
 
+/// Returns true if keep_servers() is about to make a replica show its mark.
+bool shows_mark_soon(const ShardServers& servers, cluster::BackendSerial backend,
+                     const ServerState& seen) {
+  const cluster::BackendState state = servers.state_of(backend);
+  const bool leaves =
+      backend != servers.shard().primary.backend &&
+      (state == cluster::BackendState::kDraining || state == cluster::BackendState::kRemoved);
+  return seen.is_replica && seen.hides_view && !seen.settings.limits.serves_stale &&
+         !seen.is_foreign && !leaves && seen.first_error.empty() &&
+         servers.poll_status(backend).refusal.empty() &&
+         servers.shard().find_managed(backend) != nullptr &&
+         !cluster::has_unread_writes(servers.pool(), {backend, seen.run_id});
+}
+
 }  // namespace
 
 bool Election::has_time(const ShardServers& servers) const {
@@ -28,7 +42,9 @@ bool Election::has_seen_all(ShardServers& servers) const {
       const bool matters = backend == servers.shard().primary.backend ||
                            !servers.shard().is_open() ||
                            servers.shard().find_managed(backend) != nullptr;
-      if (matters && (poll_status.seen->is_loading || poll_status.seen->is_switching_over))
+      const ServerState& seen = *poll_status.seen;
+      if (matters &&
+          (seen.is_loading || seen.is_switching_over || shows_mark_soon(servers, backend, seen)))
         has_seen = false;
     } else if (!poll_status.miss) {
       has_seen = false;  // a command is on its way

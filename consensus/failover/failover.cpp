@@ -42,6 +42,10 @@ void Failover::match_shards(const cluster::ClusterMap& map, Output& output) {
   }
 }
 
+void Failover::on_connected(Ticket ticket) {
+  if (ShardController* controller = find(ticket)) controller->wake().on_connected(ticket.serial);
+}
+
 void Failover::on_poll_reply(Ticket ticket, ServerState server_state, base::Instant now) {
   if (ShardController* controller = find(ticket))
     controller->on_poll_reply(ticket.serial, std::move(server_state), now);

@@ -73,6 +73,9 @@ class Failover {
     answering_others_ = std::move(servers);
   }
 
+  /// Tells that an open poll uses a new connection, which already has its name at the server
+  /// (server_command.h).
+  void on_connected(Ticket ticket);
   /// Answers a poll.
   void on_poll_reply(Ticket ticket, ServerState server_state, base::Instant now);
   /// Answers a poll. `why` is for the operator, as "connection refused".

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "consensus/cluster/failover_mutation.h"
+#include "consensus/failover/data_order.h"
 #include "consensus/failover/managed_servers.h"
 
 namespace quorate::failover {
@@ -66,8 +67,13 @@ void Fencing::fence_former_primary(ShardServers& servers, const cluster::Managed
       !mutated(cluster::ShardMutation::kReleaseWithoutFence)) {
     if (seen->hides_view || seen->is_switching_over) return;
     // Proxies refuse a server without a mark, too. A replica gets the fence from its primary.
-    const uint32_t view = seen->is_forged ? seen->settings.claim.view : seen->view;
-    if (view != 0 && (seen->is_forged || seen->mark.fence < one.fence)) {
+    // The new mark must not give a forged view a true MAC.
+    const bool is_forged =
+        seen->is_forged || (seen->settings.claim.view != 0 && seen->view > servers.shard().view &&
+                            authentic_view(servers.shard(), *seen) == 0 &&
+                            seen->mark.origin == servers.mark(0, 0).origin);
+    const uint32_t view = is_forged ? seen->settings.claim.view : seen->view;
+    if (view != 0 && (is_forged || seen->mark.fence < one.fence)) {
       const bool joins = servers.shard().find_replica(backend) != nullptr;
       if (seen->is_replica || joins || !refuses_writes(*seen)) return;
       const cluster::Origin origin = (seen->is_forged ? servers.mark(0, 0) : seen->mark).origin;
@@ -94,9 +100,10 @@ Fencing::Attempt* Fencing::end_connections(ShardServers& servers, cluster::Backe
     attempt.ended = servers.tick();
     return &attempt;
   }
-  if (is_listed && servers.now() - attempt.marked_at >= kTimeToLearn) {
-    if (const LogicalTime command = servers.command(backend, KillClients{*seen.outdated}))
-      attempt.killed = command;
+  if ((is_listed || seen.capabilities.denies_client_list) &&
+      servers.now() - attempt.marked_at >= kTimeToLearn) {
+    const KillClients kill = is_listed ? KillClients{*seen.outdated} : KillClients{};
+    if (const LogicalTime command = servers.command(backend, kill)) attempt.killed = command;
   } else if (servers.now() >= attempt.next_list && servers.list_clients(backend, fence)) {
     const bool may_be_refused = !seen.capabilities.warning.empty();
     attempt.next_list = servers.now() + (may_be_refused ? kTimeToLearn : kBetweenLists);

@@ -8,12 +8,14 @@
 //                                      and kills those of the workers that show no such view
 //
 // A connection that the list lacks reads the mark after the fence was raised. So afterwards every
-// worker that can use the server knows the change.
+// worker that can use the server knows the change. A server that denies CLIENT LIST loses the
+// connections of all its clients.
 //
 // The primary is fenced while Shard::is_fencing. A former primary is fenced while
 // ManagedServer::fence, and refuses writes meanwhile (managed_servers.h). It loses *all*
 // connections with an older view, and is not in sync before that. The network may still hold a
-// write for such a connection, which its worker has sent again to the new primary.
+// write for such a connection, which its worker has sent again to the new primary. If an
+// unclean election promotes it before that, the same transaction kills all its clients.
 #pragma once
 
 #include <map>

@@ -12,23 +12,18 @@
 namespace quorate::failover {
 namespace {
 
-/// Returns how far the data of `one` reaches in a stream that `other` shares; 0 if that is unknown.
-uint64_t offset_beside(const ServerState& one, const ServerState& other) {
-  return one.replid == other.former_replid ? one.offset : offset_of_data(one);
-}
-
-/// Compares two servers that the map knows nothing about. Only a mark makes data newer. Offsets of
-/// unrelated streams tell no order, so the fuller server is then taken.
+/// Compares two servers that the map knows nothing about. Only a mark makes data newer. The number
+/// of keys proves nothing: see is_unordered().
 bool has_newer_data(const ServerState& one, const ServerState& other) {
   if (one.view != other.view || one.view == 0) return one.view > other.view;
-  if (const auto order = compare_sequences(one, other); order != 0) return order > 0;
   if (one.replid == other.replid && one.is_replica != other.is_replica) return other.is_replica;
-  if (!are_related(one, other)) return one.keys > other.keys;
   // A replica keeps its expired keys, so their number must not put it before its primary.
-  const auto rank = [](const ServerState& seen, uint64_t offset) {
-    return std::tuple(offset, offset != 0 && !seen.is_replica, seen.keys);
+  const auto rank = [](const ServerState& seen, const ServerState& rival) {
+    const bool has_all = contains(seen, rival);
+    return std::tuple(has_all, compare_sequences(seen, rival), has_all && !seen.is_replica,
+                      seen.keys);
   };
-  return rank(one, offset_beside(one, other)) > rank(other, offset_beside(other, one));
+  return rank(one, other) > rank(other, one);
 }
 
 /// Returns true if `seen` is a replica that names `backend` as its primary.
@@ -37,27 +32,45 @@ bool follows(const ServerState& seen, const cluster::Backend& backend) {
          (seen.source == backend.spec.address || seen.source == backend.spec.replicate_from);
 }
 
-/// Returns true if `seen` may have keys that `best` lacks: the marks of a lost cluster tell no
-/// order within a view, and neither do append-only files.
+/// Returns true if `seen` may have writes that `best` lacks. The promotion replaces the mark of
+/// `best`, so this is decided before.
 bool may_differ(const ServerState& seen, const ServerState& best) {
-  return seen.view != 0 && seen.view == best.view && compare_sequences(seen, best) >= 0 &&
-         seen.keys != best.keys && (offset_of_data(seen) == 0 || !are_related(seen, best));
+  return &seen != &best && seen.view != 0 && seen.keys != 0 &&
+         seen.mark.origin == best.mark.origin && !contains(best, seen);
+}
+
+/// Returns true if nothing in the data shows that `best` is newer than `seen`, or the same.
+bool is_unordered(const ServerState& seen, const ServerState& best) {
+  const bool is_its_replica = seen.is_replica && seen.replid == best.replid;
+  return may_differ(seen, best) && seen.view == best.view && !is_its_replica &&
+         compare_sequences(best, seen) <= 0;
 }
 
 /// Returns the server that takes over from an empty first primary, or no server.
 cluster::BackendSerial find_successor(const ShardServers& servers,
                                       const std::vector<cluster::BackendSerial>& unverified) {
+  const bool is_adoption = std::ranges::any_of(unverified, [&](cluster::BackendSerial one) {
+    return static_cast<bool>(servers.map().backends.at(one).adopted);
+  });
   cluster::BackendSerial best{};
   for (const cluster::BackendSerial backend : unverified) {
     const ServerState* seen = servers.seen(backend);
-    if (seen == nullptr || seen->is_loading || seen->is_foreign || seen->is_replica ||
-        refusal_for_promotion(*seen) || refusal_for_twin(servers.map(), backend, *seen)) {
+    const bool is_silent = seen == nullptr || seen->is_loading;
+    if (is_silent && is_adoption && !servers.map().backends.at(backend).by_operator) return {};
+    if (is_silent || seen->is_foreign || seen->is_replica || refusal_for_promotion(*seen) ||
+        refusal_for_twin(servers.map(), backend, *seen)) {
       continue;
     }
     if (best == cluster::BackendSerial{} || has_newer_data(*seen, *servers.seen(best)))
       best = backend;
   }
-  return best;
+  if (!is_adoption || best == cluster::BackendSerial{}) return best;
+  const bool is_guess = std::ranges::any_of(unverified, [&](cluster::BackendSerial one) {
+    const ServerState* seen = servers.seen(one);
+    return seen != nullptr && !servers.map().backends.at(one).by_operator &&
+           is_unordered(*seen, *servers.seen(best));
+  });
+  return is_guess ? cluster::BackendSerial{} : best;
 }
 
 /// Returns the origin of the data that `pool adopt` has given to a new shard, or no origin.
@@ -86,6 +99,27 @@ bool waits_for_adopted_copy(const ShardServers& servers, Election& election) {
   });
 }
 
+/// Returns true while the operator must choose between `best` and another adopted copy.
+bool waits_for_choice(const ShardServers& servers, Election& election,
+                      cluster::BackendSerial best) {
+  if (!adopted_origin(servers)) return false;
+  const std::string& name = servers.map().backends.at(best).spec.name;
+  bool waits = false;
+  for (const cluster::BackendSerial backend : servers.backends()) {
+    const ServerState* seen = servers.seen(backend);
+    if (seen == nullptr || servers.map().backends.at(backend).by_operator ||
+        !is_unordered(*seen, *servers.seen(best))) {
+      continue;
+    }
+    election.block(backend, "may differ from " + name +
+                                ", and the shard waits because nothing shows which copy is right: "
+                                "to serve this one, empty the other; otherwise " +
+                                advice_to_empty(*seen));
+    waits = true;
+  }
+  return waits;
+}
+
 /// Returns the server with the best data. REQUIRES: the shard's first server was seen.
 cluster::BackendSerial best_first_primary(const ShardServers& servers, bool needs_keys) {
   const cluster::Shard& shard = servers.shard();
@@ -98,11 +132,11 @@ cluster::BackendSerial best_first_primary(const ShardServers& servers, bool need
     if (seen->is_replica && (seen->view == 0 || !seen->settings.is_ours)) continue;
     const ServerState& best = *servers.seen(backend);
     const bool is_source = best.is_replica && !seen->is_replica && best.replid == seen->replid;
-    // Within a view, only its offset can show that a replica is ahead of its own primary.
+    // Within a view, only its numbers can show that a replica is ahead of its own primary.
     const bool is_comparable =
         seen->view > best.view || seen->is_replica == best.is_replica ||
-        (shard.is_new &&
-         (are_related(*seen, best) || !follows(*seen, servers.map().backends.at(backend))));
+        (shard.is_new && (are_related(*seen, best) || compare_sequences(*seen, best) != 0 ||
+                          !follows(*seen, servers.map().backends.at(backend))));
     const bool is_newer =
         is_comparable && has_newer_data(*seen, best) && (named.view != 0 || named.keys == 0);
     const bool is_fuller =
@@ -165,6 +199,7 @@ void open_shard(ShardServers& servers, Election& election) {
   if (auto words = refusal_to_open(best, backend == first))
     return election.block(backend, *std::move(words));
   if (needs_keys && !best.has_data() && waits_for_keys(servers, election)) return;
+  if (waits_for_choice(servers, election, backend)) return;
   cluster::Shard next = shard;
   for (const cluster::BackendSerial other : servers.backends()) {
     const ServerState* seen = servers.seen(other);
@@ -193,8 +228,11 @@ void UnverifiedServers::step(ShardServers& servers) {
       const bool is_newer = seen->view > shard.view;
       // An earlier attempt to open the shard has marked these keys, perhaps at another address.
       const bool was_chosen = seen->view == 1 && !seen->is_replica && !are_related(*seen, *primary);
-      if (was_listed || ((is_newer || was_chosen) && shard.find_managed(backend) == nullptr))
+      // A restart of the server would remove the evidence of its own writes.
+      if (was_listed || has_own_writes(shard, *primary, backend, *seen) ||
+          ((is_newer || was_chosen) && shard.find_managed(backend) == nullptr)) {
         unverified.push_back(backend);
+      }
     }
   }
   const bool is_provisional = shard.is_provisional && primary->keys == 0 && !unverified.empty();

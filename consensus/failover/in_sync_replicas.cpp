@@ -5,6 +5,7 @@
 
 #include "consensus/cluster/failover_mutation.h"
 #include "consensus/failover/admission.h"
+#include "consensus/failover/managed_servers.h"
 #include "consensus/failover/mark_judgment.h"
 #include "consensus/failover/promotion.h"
 
@@ -64,9 +65,27 @@ cluster::Shard without_replica(const ShardServers& servers, cluster::BackendSeri
   return next;
 }
 
+/// An operator's CONFIG REWRITE during the join has saved the password, with which the server could
+/// reconnect after a restart. So the leader repeats that command, at the time `rewritten`.
+bool is_file_without_password(ShardServers& servers, const cluster::ManagedServer& known,
+                              const ServerState& seen, LogicalTime& rewritten) {
+  const cluster::BackendSerial backend = known.server.backend;
+  if (known.rewrites == cluster::ManagedServer::kNoPassword || seen.rewrites == known.rewrites ||
+      servers.is_done(backend, rewritten) || mutated(cluster::ShardMutation::kKeepSavedPassword)) {
+    return true;
+  }
+  if (!seen.rewrites) {
+    servers.hurry(backend);
+  } else if (!refuses_writes(seen)) {
+    rewritten = servers.command(backend, RewriteConfig{});
+  }
+  return false;
+}
+
 /// A proxy that knows this view waits for the replica. Any other proxy is stopped by the view in
 /// the primary's data. The replica has all that was written before that view.
-void mark_in_sync(ShardServers& servers, const cluster::ShardReplica& replica) {
+void mark_in_sync(ShardServers& servers, const cluster::ShardReplica& replica,
+                  LogicalTime& rewritten) {
   const cluster::BackendSerial backend = replica.server.backend;
   const ServerState* primary = servers.sound_primary();
   const ServerState* seen = servers.seen(backend);
@@ -76,13 +95,15 @@ void mark_in_sync(ShardServers& servers, const cluster::ShardReplica& replica) {
     return;
   }
   if (!seen->settings.is_locked && !mutated(cluster::ShardMutation::kKeepPassword)) return;
-  // See fencing.h. A server that denies CLIENT LIST is never fenced, and status warns of that.
+  // See fencing.h.
   const cluster::ManagedServer* known = servers.shard().find_managed(backend);
-  if (known != nullptr && known->fence != 0 && !seen->capabilities.denies_client_list &&
+  if (known != nullptr && known->fence != 0 &&
       !mutated(cluster::ShardMutation::kInSyncBeforeFence)) {
     return;
   }
+  if (known != nullptr && !is_file_without_password(servers, *known, *seen, rewritten)) return;
   cluster::Shard next = servers.shard();
+  if (known != nullptr) next.find_managed(backend)->rewrites = cluster::ManagedServer::kNoPassword;
   std::ranges::find(next.replicas, replica)->stage = cluster::ReplicaStage::kInSync;
   next.replid = primary->replid;
   servers.propose(std::move(next));
@@ -172,12 +193,14 @@ bool note_fitness(ShardServers& servers) {
 void InSyncReplicas::step(ShardServers& servers, const OffsetHistory& offsets) {
   const cluster::Shard& shard = servers.shard();
   std::erase_if(doubts_, [&](const auto& doubt) { return !shard.find_replica(doubt.first); });
+  std::erase_if(rewritten_, [&](const auto& one) { return !shard.find_replica(one.first); });
   for (const cluster::ShardReplica& replica : shard.replicas) {
     const cluster::BackendSerial backend = replica.server.backend;
     if (replica.stage == cluster::ReplicaStage::kJoining ||
         !is_out_of_sync(servers, offsets, replica)) {
       doubts_.erase(backend);
-      if (replica.stage == cluster::ReplicaStage::kAwaited) mark_in_sync(servers, replica);
+      if (replica.stage == cluster::ReplicaStage::kAwaited)
+        mark_in_sync(servers, replica, rewritten_[backend]);
       continue;
     }
     const LogicalTime doubt = doubts_.try_emplace(backend, servers.tick()).first->second;

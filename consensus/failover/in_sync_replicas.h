@@ -36,6 +36,7 @@ class InSyncReplicas {
 
  private:
   std::map<cluster::BackendSerial, LogicalTime> doubts_;
+  std::map<cluster::BackendSerial, LogicalTime> rewritten_;  // the leader's CONFIG REWRITE
 };
 
 }  // namespace quorate::failover

@@ -15,8 +15,6 @@ constexpr uint64_t kMaxBacklog = uint64_t{1} << 30;
 constexpr uint64_t kMaxReplicaBuffer = uint64_t{2} << 30;
 /// min-replicas-max-lag under bounded_loss.
 constexpr uint32_t kBoundedLagSeconds = 3;
-/// min-replicas-to-write of a server that must take no writes.
-constexpr uint32_t kNoWriteReplicas = 99;
 
 /// A former primary stays a replica this long, so that its subscribers can move without a gap.
 constexpr std::chrono::seconds kBeforeRelease{2};
@@ -65,7 +63,8 @@ bool must_refuse_writes(const cluster::Shard& shard, const cluster::ManagedServe
   // A restart takes the fence along with the keys. An operator must be able to empty a protected
   // server.
   return seen.keys == 0 ||
-         (has_data_of_shard(one, seen) && !is_protected(shard, one.server.backend, seen));
+         (has_data_of_shard(one, seen) && !is_protected(shard, one.server.backend, seen) &&
+          std::ranges::count(shard.unverified, one.server.backend) == 0);
 }
 
 /// Returns false while this leader must first show that it still leads. A server whose mark is gone
@@ -257,11 +256,22 @@ void keep_server(ShardServers& servers, const OffsetHistory& offsets,
   // A server that replicates from the primary must not reconnect to it by itself: the primary may
   // have come back empty, with a file into which CONFIG REWRITE has put the password.
   const bool is_joining = replica != nullptr && replica->stage == cluster::ReplicaStage::kJoining;
-  const bool connects = is_joining && seen != nullptr && !seen->is_linked;
+  const bool connects = is_joining && seen != nullptr && !seen->is_linked &&
+                        servers.poll_status(shard.primary.backend).miss != Miss::kRefused;
   const bool is_usable = seen != nullptr && seen->first_error.empty() && !seen->is_loading;
-  if (is_usable && seen->is_replica && !seen->settings.is_locked && !connects &&
-      (replica != nullptr || seen->settings.is_ours) &&
-      !mutated(cluster::ShardMutation::kKeepPassword)) {
+  const bool is_given_back = goal != Goal::kInService && is_usable && !seen->settings.is_ours &&
+                             seen->settings.limits == one.own;
+  if (is_usable && seen->hides_view && seen->run_id != one.server.run_id && !is_given_back) {
+    // This may be a server of another shard, so it is only made to show its mark.
+    cluster::ServerLimits limits = seen->settings.limits;
+    limits.serves_stale = true;
+    set_limits(servers, backend, *seen, limits);
+  } else if (is_usable && !seen->is_replica && backend != shard.primary.backend &&
+             cluster::has_unread_writes(servers.pool(), {backend, seen->run_id})) {
+    set_limits(servers, backend, *seen, without_writes(seen->settings.limits));
+  } else if (is_usable && seen->is_replica && !seen->settings.is_locked && !connects &&
+             (replica != nullptr || seen->settings.is_ours) &&
+             !mutated(cluster::ShardMutation::kKeepPassword)) {
     if (may_reconfigure(servers, backend, *seen)) servers.command(backend, ForgetPassword{});
   } else if (is_usable && !one.own_diskless_load.empty() && !is_joining) {
     restore_diskless_load(servers, one, *seen);
@@ -280,6 +290,11 @@ void begin_managing(const ShardServers& servers, cluster::Shard& next,
     if (one->server.run_id != seen.run_id) {
       one->fence = 0;
       one->apply_errors = 0;
+      // The count begins again. A new process has the cluster's login only from its file.
+      if (one->rewrites != cluster::ManagedServer::kNoPassword) {
+        one->rewrites = seen.settings.is_ours ? cluster::ManagedServer::kSavedPassword
+                                              : cluster::ManagedServer::kNoPassword;
+      }
     }
     if (!seen.is_replica) one->apply_errors = seen.apply_errors;
     one->server.run_id = seen.run_id;
@@ -304,6 +319,12 @@ void begin_managing(const ShardServers& servers, cluster::Shard& next,
                           .own = own,
                           .apply_errors = seen.is_replica ? 0 : seen.apply_errors,
                           .is_persistent = seen.is_persistent()});
+}
+
+void note_rewrites(cluster::Shard& next, cluster::BackendSerial backend, const ServerState& seen) {
+  cluster::ManagedServer* one = next.find_managed(backend);
+  if (next.mark_key && one != nullptr && one->rewrites == cluster::ManagedServer::kNoPassword)
+    one->rewrites = seen.rewrites.value_or(0);
 }
 
 bool refuses_writes(const ServerState& seen) {

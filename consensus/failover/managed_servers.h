@@ -12,6 +12,9 @@ namespace quorate::failover {
 void begin_managing(const ShardServers& servers, cluster::Shard& next,
                     cluster::BackendSerial backend, const ServerState& seen);
 
+/// Sets ManagedServer::rewrites, before the server gets a replication password.
+void note_rewrites(cluster::Shard& next, cluster::BackendSerial backend, const ServerState& seen);
+
 /// Returns true if the server has the setting by which the cluster makes it refuse all writes.
 bool refuses_writes(const ServerState& seen);
 

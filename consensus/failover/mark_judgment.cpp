@@ -1,6 +1,7 @@
 #include "consensus/failover/mark_judgment.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "consensus/cluster/failover_mutation.h"
 
@@ -63,6 +64,12 @@ bool is_forgery(const cluster::ClusterMap& map, const cluster::Shard& shard,
   return !has_mac && (mark.layout != 0 || std::max(mark.view, mark.fence) > shard.view);
 }
 
+/// A promotion writes its view as the fence, too. The map has passed that view without that fence.
+bool is_of_abandoned_promotion(const cluster::Shard& shard, const cluster::DataMark& mark) {
+  return shard.mark_key && shard.is_open() && !shard.is_recovering() && mark.fence == mark.view &&
+         mark.fence > shard.fence && mark.view > shard.since && mark.view <= shard.view;
+}
+
 }  // namespace
 
 bool shares_history(const cluster::Shard& shard, const ServerState& seen) {
@@ -101,15 +108,20 @@ void judge_mark(const cluster::ClusterMap& map, const cluster::Pool& pool,
   const bool is_usable =
       is_own && !seen.is_foreign && !seen.is_forged && !is_absurd_view(seen.mark.view, shard.view);
   seen.view = is_usable ? seen.mark.view : 0;
+  // The primary may have acknowledged writes in the view before an abandoned promotion.
+  if (is_usable && is_of_abandoned_promotion(shard, seen.mark)) --seen.view;
   // A rollback keeps the numbers of its view comparable after the shard has ceased to count.
   const bool was_counted = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
     return one.to_view == seen.view && one.sequence != 0;
   });
   // So does the data that a forced recovery has chosen.
   const bool is_of_choice = shard.recovery.sequence != 0 && seen.view == shard.recovery.mark.view;
+  // The numbers of a lost cluster order its copies, until the shard has chosen one.
+  const bool is_of_adoption = found != expected && (!shard.is_open() || shard.is_provisional) &&
+                              !pool.spec.has_keys_with(cluster::Consistency::kAsync);
   if ((shard.sequence_since == 0 || seen.view < shard.sequence_since) && !was_counted &&
-      !is_of_choice)
-    seen.sequence = 0;
+      !is_of_choice && !is_of_adoption && seen.sequence != 0)
+    seen.partial_sequence = std::exchange(seen.sequence, 0);
 }
 
 std::string refusal_for_mark(const cluster::ClusterMap& map, const cluster::Backend& backend,
@@ -132,7 +144,8 @@ std::string refusal_for_mark(const cluster::ClusterMap& map, const cluster::Back
   const bool was_used =
       shard != nullptr && shard->is_open() &&
       (shard->primary.backend == backend.serial || shard->find_managed(backend.serial) != nullptr);
-  if (was_used && !is_of_others(map, claim)) {
+  const bool lacks_mac = is_newer && shard != nullptr && !is_authentic(seen.mark, shard->mark_key);
+  if ((was_used || lacks_mac) && !is_of_others(map, claim)) {
     words +=
         "; but if these are the shard's own keys, a script has forged the mark: then delete its "
         "key " +

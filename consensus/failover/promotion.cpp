@@ -77,6 +77,18 @@ bool has_forgotten_primary_term(const ShardServers& servers) {
   });
 }
 
+/// Returns the view that an abandoned promotion may have written at another replica than `chosen`,
+/// or 0. Two servers with different data must not show the same view.
+uint32_t view_of_other_promotion(const ShardServers& servers, cluster::BackendSerial chosen) {
+  const cluster::Shard& shard = servers.shard();
+  const bool may_have = std::ranges::any_of(shard.replicas, [&](const cluster::ShardReplica& one) {
+    const ServerState* seen = servers.seen(one.server.backend);
+    return one.server.backend != chosen && is_candidate(one) &&
+           (seen == nullptr || !seen->is_replica || seen->run_id != one.server.run_id);
+  });
+  return may_have && shard.sequence_since != 0 ? shard.view + 1 : 0;
+}
+
 /// Returns true if no voter reaches the primary, and no replica can replace it. `min_up` may keep
 /// such a primary from being ejected.
 bool is_last_copy_gone(const ShardServers& servers) {
@@ -144,9 +156,10 @@ void promote(ShardServers& servers, cluster::BackendSerial backend, const Server
   // A view that cannot be read would be written again without end.
   if ((!seen.is_replica && seen.hides_view) || !servers.clear(backend)) return;
   // A replica refuses to queue a write, so these are two commands.
-  servers.command(backend, seen.is_replica
-                               ? ServerAction{Detach{}}
-                               : ServerAction{WriteView{servers.mark(view + 1, view + 1)}});
+  servers.command(backend,
+                  seen.is_replica ? ServerAction{Detach{}}
+                                  : ServerAction{WriteView{servers.mark(view + 1, view + 1)}},
+                  /*promotes=*/true);
 }
 
 bool Promotion::step(ShardServers& servers) {
@@ -160,7 +173,12 @@ bool Promotion::step(ShardServers& servers) {
     case State::kChoosing: return true;
     case State::kPromoting: {
       const PollStatus& poll_status = servers.poll_status(chosen_->backend);
-      if (poll_status.seen) promote(servers, chosen_->backend, *poll_status.seen);
+      if (servers.shard().view < used_view_) {
+        cluster::Shard next = servers.shard();
+        next.view = used_view_;
+        servers.propose(std::move(next));
+      } else if (poll_status.seen)
+        promote(servers, chosen_->backend, *poll_status.seen);
       // A server that refuses its promotion must not keep the shard from going on with its primary.
       return is_lost_ || poll_status.refusal.empty();
     }
@@ -267,6 +285,8 @@ std::optional<Promotion::State> Promotion::choose_replica(ShardServers& servers)
   if (best == nullptr) return is_blocked ? std::optional(State::kBlocked) : std::nullopt;
   election_.forget_refusals();
   chosen_ = best->server;
+  if (std::exchange(last_chosen_, chosen_->backend) != chosen_->backend)
+    used_view_ = view_of_other_promotion(servers, chosen_->backend);
   return State::kPromoting;
 }
 

@@ -56,6 +56,8 @@ class Promotion {
   Election election_;
   UnverifiedServers unverified_servers_;
   std::optional<cluster::ShardServer> chosen_;
+  cluster::BackendSerial last_chosen_{};
+  uint32_t used_view_ = 0;   // the map must reach it before that server is promoted
   bool is_lost_ = false;     // is_primary_lost() at the last step without a chosen replica
   bool is_demoted_ = false;  // the last poll of the primary showed a replica or foreign data
 };

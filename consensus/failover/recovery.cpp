@@ -24,16 +24,6 @@ struct Survivor {
       false;  ///< the process was in sync as far as the map knows, and still runs
 };
 
-/// Returns where the server's writes end.
-cluster::StreamEnd end_of_writes(const ServerState& seen) {
-  // Expired keys move the offset of a server that has loaded a snapshot, and was not used since.
-  const bool is_unused =
-      seen.offset == seen.former_end || (!seen.has_known_data && seen.settings.claim.view == 0);
-  if (!seen.is_replica && !seen.former_replid.empty() && is_unused)
-    return {seen.former_replid, seen.former_end};
-  return {seen.replid, seen.offset};
-}
-
 bool has_newer_writes(const Survivor& one, const Survivor& other) {
   // The polls come at different times, so a replica can seem to be ahead of its primary.
   if (one.seen->replid == other.seen->replid && one.seen->is_replica != other.seen->is_replica)
@@ -64,8 +54,10 @@ Survivor survivor_at(const ShardServers& servers, cluster::BackendSerial backend
       backend != shard.primary.backend &&
       (refusal_for_promotion(seen) || servers.map().backends.at(backend).by_operator);
   if (!has_data || is_forbidden || (known != nullptr && known->has_diverged)) return {};
-  return {backend, &seen, view != 0 ? view : view_by_stream,
-          was_in_sync || (is_same_process && view >= shard.recovery.known_view)};
+  // A released server may have the last view, and has got no write since.
+  const bool has_followed =
+      is_same_process && view >= shard.recovery.known_view + (known->released.is_set ? 1 : 0);
+  return {backend, &seen, view != 0 ? view : view_by_stream, was_in_sync || has_followed};
 }
 
 /// Returns true if the servers show that the older generation has used no other primary than
@@ -122,16 +114,14 @@ bool may_still_answer(const ShardServers& servers, cluster::BackendSerial backen
 }
 
 bool is_contained_in_choice(const cluster::ForcedRecovery& recovery, const ServerState& server) {
-  const cluster::StreamEnd end = end_of_writes(server);
-  for (const cluster::StreamEnd* chosen : {&recovery.stream, &recovery.former_stream}) {
-    if (!end.replid.empty() && end.replid == chosen->replid) return end.offset <= chosen->offset;
-  }
-  const cluster::DataMark& mark = recovery.mark;
-  if (mark.view == 0 || generation_of(server.mark) != generation_of(mark)) return false;
-  // Each primary term raises the fence, so the views from there on are of one primary.
-  if (server.view != mark.view)
-    return mark.fence != 0 && server.view >= mark.fence && server.view < mark.view;
-  return server.sequence != 0 && server.sequence <= recovery.sequence;
+  return contains({.run_id = recovery.chosen.run_id,
+                   .mark = recovery.mark,
+                   .sequence = recovery.sequence,
+                   .replid = recovery.stream.replid,
+                   .former_replid = recovery.former_stream.replid,
+                   .offset = recovery.stream.offset,
+                   .former_end = recovery.former_stream.offset},
+                  server);
 }
 
 }  // namespace
@@ -144,7 +134,9 @@ bool recover_shard(ShardServers& servers) {
       !servers.poll_status(chosen.backend).miss) {
     const ServerState* seen = servers.seen(chosen.backend);
     if (seen == nullptr) return true;
-    if (seen->run_id == chosen.run_id && !seen->is_foreign && !seen->is_loading) {
+    const std::string& replid = shard.recovery.stream.replid;
+    const bool has_same_data = seen->replid == replid || seen->former_replid == replid;
+    if (seen->run_id == chosen.run_id && has_same_data && !seen->is_foreign && !seen->is_loading) {
       promote(servers, chosen.backend, *seen);
       return true;
     }

@@ -57,31 +57,13 @@ bool needs_its_link(const ShardServers& servers, cluster::BackendSerial backend,
          servers.now() - since < kLongestCatchUp;
 }
 
-/// Returns true if the server can be overwritten now, because the cluster knows all its writes.
-/// Otherwise it may propose the record that makes the leader read them back.
-bool are_writes_known(ShardServers& servers, cluster::BackendSerial backend,
+/// Returns true if the poll shows all writes of the server, so that its admission stays right.
+bool are_writes_known(const cluster::Shard& shard, cluster::BackendSerial backend,
                       const ServerState& seen) {
-  const cluster::ManagedServer* known = servers.shard().find_managed(backend);
-  if (known == nullptr || seen.is_replica || mutated(cluster::ShardMutation::kLiftBeforeReplicaOf))
-    return true;
-  if (seen.keys == 0) return refuses_writes(seen);
-  if (!has_data_of_shard(*known, seen)) return true;
-  if (!refuses_writes(seen) || !seen.writes) return false;
-  const bool has_restarted = seen.run_id != known->server.run_id;
-  const cluster::Checkpoint last =
-      has_restarted ? cluster::Checkpoint{true, 0, seen.former_end} : known->released;
-  // CONFIG RESETSTAT may have lowered the count. The offset also moves when a key expires.
-  const bool was_reset = *seen.writes < last.writes;
-  if (!last.is_set || (was_reset ? seen.offset == last.offset : *seen.writes == last.writes) ||
-      mutated(cluster::ShardMutation::kOverwriteOutsideWrites)) {
-    return true;
-  }
-  cluster::Shard next = servers.shard();
-  next.view = std::max(next.view, seen.view) + 1;
-  begin_managing(servers, next, backend, seen);
-  const uint64_t count = *seen.writes - (was_reset ? 0 : last.writes);
-  servers.propose(std::move(next), {{backend, seen.run_id}, count, seen.replid, last.offset + 1});
-  return false;
+  if (seen.is_replica || mutated(cluster::ShardMutation::kLiftBeforeReplicaOf)) return true;
+  const cluster::ManagedServer* known = shard.find_managed(backend);
+  return known == nullptr || refuses_writes(seen) ||
+         (seen.keys != 0 && !has_data_of_shard(*known, seen));
 }
 
 /// Records that an operator's own replica has skipped commands. A restart before it can join would
@@ -216,7 +198,8 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
     if (seen->is_syncing && known != nullptr &&
         known->protected_above != cluster::ManagedServer::kNotProtected)
       continue;
-    if (!are_writes_known(servers, backend, *seen)) continue;
+    if (!seen->rewrites) servers.hurry(backend);  // it was still in sync at its last poll
+    if (!seen->rewrites || !are_writes_known(shard, backend, *seen)) continue;
     // A replica joins quickly, and until then a primary that comes back empty would empty it.
     if (first == cluster::BackendSerial{} || (seen->is_replica && !servers.seen(first)->is_replica))
       first = backend;
@@ -232,6 +215,7 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
   next.replicas.push_back({.server = {first, servers.seen(first)->run_id},
                            .is_promotable = !refusal_for_promotion(*servers.seen(first))});
   begin_managing(servers, next, first, *servers.seen(first));
+  note_rewrites(next, first, *servers.seen(first));
   if (needs_full_resync(servers, first, *servers.seen(first)))
     next.find_managed(first)->has_diverged = true;
   servers.propose(std::move(next));

@@ -5,7 +5,7 @@
 //               in a new view ─► in sync (in_sync_replicas.h)
 //
 // A join overwrites the server. So a server with the shard's data must refuse writes first, and
-// writes that it has taken outside the shard are recorded and read back.
+// stays out if it has taken writes outside the shard (admission.h).
 //
 // The password is new for each attempt and lives only here, so a new leader begins again at
 // SetReplicaPassword. A replica whose link has broken comes this way, too; Redis then resumes from

@@ -10,6 +10,10 @@
 //   MULTI · the commands of the action · CONFIG SET of the `claim`, if it is set · EXEC
 //   CONFIG SET maxmemory …, CONFIG SET min-replicas-to-write …      the same values again
 //
+// The WATCH does not guard the lines around MULTI, and settings change without a new view. So each
+// new connection takes a name with the leader's term. Before its first poll, it kills those of
+// earlier leaders, and those that this leader has given up. What they still carry is never run.
+//
 // HOST and PORT of a backend are its `replicate_from`, or else its address. "Announce" stands for
 // CONFIG SET replica-announce-ip HOST · CONFIG SET replica-announce-port PORT with the receiver's
 // own values, by which FAILOVER TO finds the receiver later; it is left out if there is no port.
@@ -81,20 +85,25 @@ struct SetDisklessLoad {
   std::string value;
 };
 
-/// CLIENT KILL ID for each connection.
+/// CLIENT KILL ID for each connection. Without ids, CLIENT KILL TYPE normal.
 struct KillClients {
   std::vector<uint64_t> ids;
 };
 
+/// CONFIG REWRITE.
+struct RewriteConfig {};
+
 using ServerAction =
     std::variant<WriteView, SetLimits, SetReplicaPassword, ReplicaOf, ForgetPassword, Detach,
-                 FailoverTo, FailoverAbort, Release, KillClients, SetDisklessLoad>;
+                 FailoverTo, FailoverAbort, Release, KillClients, SetDisklessLoad, RewriteConfig>;
 
 /// Returns true if the action needs the WATCH of a poll. Any other action is sent without MULTI
 /// and without the lines around it.
 inline bool is_conditional(const ServerAction& action) {
   if (const auto* set = std::get_if<SetLimits>(&action)) return set->is_conditional;
-  return !std::holds_alternative<KillClients>(action);
+  // The file must not get the settings of the lines around MULTI.
+  return !std::holds_alternative<KillClients>(action) &&
+         !std::holds_alternative<RewriteConfig>(action);
 }
 
 struct ServerCommand {
@@ -102,6 +111,7 @@ struct ServerCommand {
   uint64_t max_memory = 0;
   uint32_t min_replicas = 0;
   std::optional<cluster::Claim> claim{};
+  bool kills_clients = false;  ///< CLIENT KILL TYPE normal precedes the action, inside its MULTI
 };
 
 enum class CommandEnd : uint8_t {

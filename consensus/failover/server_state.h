@@ -33,7 +33,7 @@ inline constexpr std::string_view kNoPassword = "forgotten";
 struct Poll {
   bool publishes = false;
   bool prompts = false;  ///< makes a replica tell its primary its offset now, not within a second
-  bool counts_writes = false;  ///< asks for ServerState::writes
+  bool counts_writes = false;  ///< asks for ServerState::writes and rewrites
   uint32_t fence = 0;          ///< if not 0, asks for ServerState::outdated
   bool is_former_primary =
       false;  ///< with `fence`: every connection with an older view is outdated
@@ -97,6 +97,8 @@ struct ServerState {
   /// The sequence number beside the mark, or 0 if the data has none that can be trusted. Of two
   /// copies with the same view, the one with the higher number has more acknowledged writes.
   uint64_t sequence = 0;
+  /// The same number if it may have missed writes. A higher one is still later within a view.
+  uint64_t partial_sequence = 0;
   bool has_sequence_key = false;  ///< with any value; `keys` does not count it
   /// judge_mark() sets these four. `view` is that of the mark, or 0 unless that is the shard's.
   uint32_t view = 0;
@@ -117,7 +119,8 @@ struct ServerState {
   uint64_t offset = 0;             ///< slave_repl_offset of a replica, else master_repl_offset
   uint64_t former_end = 0;         ///< the last offset of `former_replid`: second_repl_offset - 1
   uint64_t apply_errors = 0;  ///< unexpected_error_replies: commands that a replica has skipped
-  std::optional<uint64_t> writes{};  ///< the calls of write commands since the start
+  std::optional<uint64_t> writes{};    ///< the calls of write commands since the start
+  std::optional<uint64_t> rewrites{};  ///< those of CONFIG REWRITE; Redis 6.2 shows none
   /// The connections of the workers that know no view from Poll::fence on. The mark was read first.
   std::optional<std::vector<uint64_t>> outdated{};
 

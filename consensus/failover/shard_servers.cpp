@@ -24,11 +24,16 @@ constexpr milliseconds kRefusalIsNews{5'000};
 
 /// Returns nullopt if the action leaves the server's claim as it is.
 std::optional<cluster::Claim> claim_after(const cluster::ClusterMap& map,
+                                          const cluster::Shard& shard, const ServerState& seen,
                                           const ServerAction& action) {
   const auto* write = std::get_if<WriteView>(&action);
   if (write != nullptr && write->mark.origin) return claim_of(map, write->mark.view);
   if (std::holds_alternative<ReplicaOf>(action)) return claim_of(map, 0);
   if (std::holds_alternative<Release>(action)) return cluster::Claim();
+  // This tells the leader's REPLICAOF NO ONE from an operator's.
+  const uint32_t view = std::min(seen.view, shard.view);
+  if (std::holds_alternative<Detach>(action) && view > seen.settings.claim.view)
+    return claim_of(map, view);
   return std::nullopt;
 }
 
@@ -41,11 +46,14 @@ void ShardServers::open(const cluster::ClusterMap& map, const cluster::Pool& poo
   shard_ = &shard;
   output_ = &output;
   now_ = now;
-  if (std::exchange(matched_, map.index) != map.index) match_servers();
+  const bool is_new_map = std::exchange(matched_, map.index) != map.index;
+  if (is_new_map) match_servers();
   const cluster::Claim of_primary = claim_of_primary(shard);
+  const bool is_new_claim = std::exchange(judged_claim_, of_primary) != of_primary;
   for (auto& [backend, entry] : entries_) {
     if (now - entry.poll_status.refused_at >= kRefusalIsNews) entry.poll_status.refusal.clear();
-    if (entry.poll_status.seen)
+    const bool is_new_answer = !std::exchange(entry.is_judged, true);
+    if (entry.poll_status.seen && (is_new_map || is_new_claim || is_new_answer))
       judge_mark(map, pool, shard, backend, of_primary, *entry.poll_status.seen);
   }
 }
@@ -148,8 +156,12 @@ void ShardServers::poll(cluster::BackendSerial backend, Entry& entry) {
                          shard_->failover_target == cluster::BackendSerial{} &&
                          sound_primary() != nullptr &&
                          state_of(backend) != cluster::BackendState::kEjected;
-  const bool counts_writes = backend != shard_->primary.backend &&
-                             !(entry.poll_status.seen && entry.poll_status.seen->is_replica);
+  const cluster::ShardReplica* replica = shard_->find_replica(backend);
+  const bool counts_writes =
+      backend == shard_->primary.backend
+          ? !shard_->is_open() || state_of(backend) == cluster::BackendState::kDraining
+          : replica == nullptr || replica->stage == cluster::ReplicaStage::kAwaited ||
+                !(entry.poll_status.seen && entry.poll_status.seen->is_replica);
   entry.request = tick();
   entry.request_at = now_;
   entry.action.reset();
@@ -177,6 +189,12 @@ std::map<cluster::BackendSerial, ShardServers::Entry>::iterator ShardServers::fi
   return request > primary_term_seen_ ? found : entries_.end();
 }
 
+void ShardServers::on_connected(LogicalTime request) {
+  for (auto& [backend, entry] : entries_) {
+    if (entry.request == request) entry.connected = tick();
+  }
+}
+
 cluster::BackendSerial ShardServers::on_poll_reply(LogicalTime request, ServerState server_state,
                                                    base::Instant now) {
   const auto found = find_request(request);
@@ -193,6 +211,7 @@ cluster::BackendSerial ShardServers::on_poll_reply(LogicalTime request, ServerSt
   poll_status.silent_from = base::kNever;
   poll_status.claim = server_state.settings.claim;
   poll_status.seen = std::move(server_state);
+  entry.is_judged = false;
   poll_status.miss.reset();
   poll_status.asked = request;
   poll_status.asked_at = entry.request_at;
@@ -247,6 +266,7 @@ void ShardServers::on_proposal_end(LogicalTime proposal, bool is_applied, base::
     rest_until_ = now + kAfterFailedProposal;
     return;
   }
+  applied_ = proposal;
   outdated_index_ = proposed_index_;
   if (const auto entry = entries_.find(pinned_); entry != entries_.end())
     entry->second.is_confirmed = true;
@@ -258,7 +278,10 @@ cluster::BackendState ShardServers::state_of(cluster::BackendSerial backend) con
   const auto found = map_->backends.find(backend);
   if (found == map_->backends.end()) return cluster::BackendState::kRemoved;
   const cluster::BackendState state = found->second.state;
-  const bool drains = pool_->spec.is_becoming_none && backend != shard_->primary.backend;
+  // Until the primary has saved, the files of a replica may be the only ones with some keys.
+  const bool drains = pool_->spec.is_becoming_none && backend != shard_->primary.backend &&
+                      (shard_->find_replica(backend) == nullptr ||
+                       !map_->backends.at(shard_->primary.backend).saves.is_pending());
   return drains && state == cluster::BackendState::kUp ? cluster::BackendState::kDraining : state;
 }
 
@@ -312,9 +335,11 @@ cluster::DataMark ShardServers::mark(uint32_t view, uint32_t fence) const {
                   map_->generation, shard_->mark_key);
 }
 
-bool ShardServers::can_send(cluster::BackendSerial backend, const Entry& entry) const {
+bool ShardServers::can_send(cluster::BackendSerial backend, const Entry& entry,
+                            bool stops_writes) const {
   return entry.request == 0 && entry.poll_status.seen && !entry.poll_status.seen->is_foreign &&
-         proposal_ == 0 && !cluster::has_unread_writes(*pool_, {backend, entry.poll_status.run_id});
+         proposal_ == 0 &&
+         (stops_writes || !cluster::has_unread_writes(*pool_, {backend, entry.poll_status.run_id}));
 }
 
 bool ShardServers::clear(cluster::BackendSerial backend) {
@@ -356,16 +381,30 @@ bool ShardServers::confirm_leadership(cluster::BackendSerial backend) {
   return false;
 }
 
-LogicalTime ShardServers::command(cluster::BackendSerial backend, const ServerAction& action) {
+LogicalTime ShardServers::command(cluster::BackendSerial backend, const ServerAction& action,
+                                  bool promotes) {
   const ServerState* server_state = seen(backend);
   if (server_state == nullptr) return 0;
   Entry& entry = entries_.at(backend);
   PollStatus& known = entry.poll_status;
   const bool rests = !known.refusal.empty() && known.refused_action == action.index() &&
                      now_ - known.refused_at < kAfterRefusedCommand;
-  if (rests || !can_send(backend, entry)) return 0;
+  const auto* set = std::get_if<SetLimits>(&action);
+  const bool stops_writes = set != nullptr && set->limits.min_replicas == kNoWriteReplicas;
+  if (rests || !can_send(backend, entry, stops_writes)) return 0;
+  if (entry.connected > applied_ && !mutated(cluster::ShardMutation::kCommandOnNewConnection)) {
+    propose(*shard_);
+    return 0;
+  }
 
   ServerCommand command{action};
+  // A former primary that is promoted before its fence is complete: see fencing.h.
+  const cluster::ManagedServer* managed = shard_->find_managed(backend);
+  // The change in which an operator has named the server has ended that fence.
+  const bool is_named = shard_->primary == cluster::ShardServer{backend} && shard_->is_fencing;
+  command.kills_clients = promotes && managed != nullptr && (managed->fence != 0 || is_named) &&
+                          managed->server.run_id == server_state->run_id &&
+                          !mutated(cluster::ShardMutation::kInSyncBeforeFence);
   if (server_state->first_error.empty() && is_conditional(action)) {
     command.max_memory = server_state->settings.max_memory;
     if (std::holds_alternative<WriteView>(action)) {
@@ -373,7 +412,7 @@ LogicalTime ShardServers::command(cluster::BackendSerial backend, const ServerAc
     }
     // Before cluster version 4, this removes the claim of a lost cluster.
     if (shard_->mark_key || server_state->settings.claim)
-      command.claim = claim_after(*map_, action);
+      command.claim = claim_after(*map_, *shard_, *server_state, action);
   }
   known.seen.reset();
   entry.request = tick();
@@ -391,13 +430,12 @@ bool ShardServers::is_done(cluster::BackendSerial backend, LogicalTime command) 
          std::ranges::count(found->second.done, command) > 0;
 }
 
-void ShardServers::propose(cluster::Shard next, cluster::SetShard::OutsideWrites outside) {
+void ShardServers::propose(cluster::Shard next) {
   if (proposal_ != 0) return;
   proposal_ = tick();
   proposed_index_ = next.index;
   pinned_ = {};
-  output_->proposals.push_back(
-      {{number_, proposal_}, {pool_->serial, std::move(next), std::move(outside)}});
+  output_->proposals.push_back({{number_, proposal_}, {pool_->serial, std::move(next)}});
 }
 
 }  // namespace quorate::failover

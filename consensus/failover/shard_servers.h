@@ -8,6 +8,9 @@
 // Whoever makes a server in sync or primary afterwards must first write a higher view there. That
 // write breaks the poll's WATCH, and the command does nothing.
 //
+// A new connection carries no command until a later proposal of this leader was applied. So it had
+// its name before the next leader was elected, and that leader finds it (server_command.h).
+//
 // A foreign server (mark_judgment.h) gets no command at all.
 #pragma once
 
@@ -24,6 +27,9 @@ namespace quorate::failover {
 
 /// Orders the events of one shard. Requests and proposals use their time as Ticket::serial.
 using LogicalTime = uint64_t;
+
+/// min-replicas-to-write of a server that must take no writes.
+inline constexpr uint32_t kNoWriteReplicas = 99;
 
 /// What the leader knows about one server.
 struct PollStatus {
@@ -70,6 +76,7 @@ class ShardServers {
   /// Gives up all servers.
   void finish(Failover::Output& output) const;
 
+  void on_connected(LogicalTime request);
   /// Returns the server that was seen, or 0 if the answer is of no use.
   cluster::BackendSerial on_poll_reply(LogicalTime request, ServerState server_state,
                                        base::Instant now);
@@ -123,17 +130,19 @@ class ShardServers {
   bool confirm_leadership(cluster::BackendSerial backend);
   /// Returns the mark that the shard's data should have in `view`.
   cluster::DataMark mark(uint32_t view, uint32_t fence) const;
-  /// Returns the command's time, or 0 if the server cannot take the command now.
-  LogicalTime command(cluster::BackendSerial backend, const ServerAction& action);
+  /// Returns the command's time, or 0 if the server cannot take the command now. It may propose.
+  LogicalTime command(cluster::BackendSerial backend, const ServerAction& action,
+                      bool promotes = false);
   /// Returns true if `command` is the last command of its kind that the server has carried out.
   bool is_done(cluster::BackendSerial backend, LogicalTime command) const;
   /// Proposes `next`, unless a proposal is open.
-  void propose(cluster::Shard next, cluster::SetShard::OutsideWrites outside = {});
+  void propose(cluster::Shard next);
 
  private:
   struct Entry {
     PollStatus poll_status;
     std::string address;
+    LogicalTime connected = 0;
     LogicalTime request = 0;  // the open one
     base::Instant request_at{};
     std::optional<size_t> action;  // of the open request, if it is a command
@@ -142,12 +151,15 @@ class ShardServers {
     bool prompts = false;
     uint32_t fence = 0;
     bool is_confirmed = false;  // a proposal of this leader was applied after the poll
+    bool is_judged = false;     // a step has judged the poll's mark
   };
 
   void match_servers();
   /// Returns true if the map and the last polls show a primary with all its replicas in sync.
   bool is_steady() const;
-  bool can_send(cluster::BackendSerial backend, const Entry& entry) const;
+  /// A server whose writes are not read back yet takes only a command that `stops_writes`.
+  bool can_send(cluster::BackendSerial backend, const Entry& entry,
+                bool stops_writes = false) const;
   void poll(cluster::BackendSerial backend, Entry& entry);
   std::map<cluster::BackendSerial, Entry>::iterator find_request(LogicalTime request);
 
@@ -162,6 +174,7 @@ class ShardServers {
 
   LogicalTime clock_ = 0;
   std::optional<raft::Index> matched_;
+  cluster::Claim judged_claim_{};  // the primary's, in the last step
   std::vector<cluster::BackendSerial> backends_;
   std::map<cluster::BackendSerial, Entry> entries_;
 
@@ -171,6 +184,7 @@ class ShardServers {
   base::Instant primary_term_seen_at_{};
 
   LogicalTime proposal_ = 0;     // the open one
+  LogicalTime applied_ = 0;      // the last proposal that was applied
   uint32_t proposed_index_ = 0;  // the index that the last proposal expects
   uint32_t outdated_index_ = 0;  // the map is behind while the shard's index is not above this
   base::Instant rest_until_{};

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "consensus/failover/admission.h"
+#include "consensus/failover/managed_servers.h"
 #include "consensus/failover/promotion.h"
 
 namespace quorate::failover {
@@ -37,7 +38,9 @@ void Switchover::consider(ShardServers& servers) {
   }
   const ServerState* primary = servers.sound_primary();
   if (primary == nullptr || primary->view != shard.view || servers.now() < next_attempt_) return;
+  if (!primary->rewrites) return servers.hurry(shard.primary.backend);
   cluster::Shard next = shard;
+  note_rewrites(next, shard.primary.backend, *primary);
   for (const cluster::ShardReplica& replica : shard.replicas) {
     const ServerState* seen = servers.seen(replica.server.backend);
     if (seen == nullptr || !can_take_over(servers, replica, *seen)) continue;

@@ -180,16 +180,28 @@ cluster::Shard with_rollback(const ShardServers& servers, const DataOrder& order
   const ServerState& best = *servers.seen(backend);
   const bool is_diverged = has_diverged(shard, backend);
   const uint32_t view = view_reached(servers, backend, began);
-  const uint64_t offset =
-      order.has_log({backend, best}) ? cluster::ManagedServer::kHasAllOfView : offset_of_data(best);
+  const bool has_sequence = shard.mark_key && view == best.view;
+  const bool has_log = order.has_log({backend, best});
+  uint64_t offset = has_log ? cluster::ManagedServer::kHasAllOfView : offset_of_data(best);
+  // A log that is not synced may end before a replica's log, and only the sequence number tells.
+  // This offset protects the other logs of the view, and no snapshot.
+  if (has_log && has_sequence && best.sequence == 0 &&
+      servers.map().backends.at(backend).persistence != cluster::Persistence::kAlways) {
+    --offset;
+  }
   const bool has_all =
       !is_diverged &&
       std::pair(view, offset) >= std::pair(shard.view, cluster::ManagedServer::kHasAllOfView);
   const bool is_recorded = best.view > shard.view && best.settings.claim.view == best.view;
   cluster::Shard next = shard;
   for (cluster::ManagedServer& one : next.managed) {
-    if (one.server.backend == backend || mutated(cluster::ShardMutation::kProtectNobody)) continue;
-    if (has_all || is_recorded) continue;
+    if (one.server.backend == backend) {
+      // The view of its promotion must not protect the server from that promotion.
+      one.protected_above = cluster::ManagedServer::kNotProtected;
+      one.protected_after = cluster::ManagedServer::kHasAllOfView;
+      continue;
+    }
+    if (has_all || is_recorded || mutated(cluster::ShardMutation::kProtectNobody)) continue;
     // Any other copy may have the writes that a diverged server has skipped.
     const bool may_have_skipped =
         is_diverged && !has_skipped_the_same(servers, one.server.backend, backend);
@@ -207,7 +219,6 @@ cluster::Shard with_rollback(const ShardServers& servers, const DataOrder& order
       add_unverified(next, other);
     }
   }
-  const bool has_sequence = shard.mark_key && view == best.view;
   note_rollback(next, {shard.view, view, best.keys, has_sequence ? best.sequence : 0,
                        has_sequence && best.appends && !best.has_new_log});
   return next;

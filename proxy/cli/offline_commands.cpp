@@ -1,10 +1,13 @@
 #include "proxy/cli/offline_commands.h"
 
+#include <chrono>
 #include <ostream>
 
 #include "consensus/storage/posix_directory.h"
 #include "proxy/cli/admin_access.h"
+#include "proxy/client/blocking_socket.h"
 #include "proxy/common/clock.h"
+#include "proxy/config/address.h"
 #include "proxy/config/substitution.h"
 #include "proxy/config/twemproxy/twemproxy_import.h"
 #include "proxy/exit_code.h"
@@ -33,6 +36,19 @@ void print_report(const member::RecoveryReport& report, std::ostream& out) {
       << "first    make sure that the removed members never run again: empty their data_dir\n";
 }
 
+/// A member that has lost its data also listens, so this is no reason to refuse.
+void warn_of_running_members(const member::RecoveryReport& report, std::ostream& err) {
+  for (const std::string& text : report.removed_addresses) {
+    const auto address = config::parse_address(text);
+    if (!address.ok() ||
+        !client::BlockingSocket::connect(address.value(), std::chrono::seconds(1)).ok())
+      continue;
+    err << "quorate: warning: the member at " << text
+        << " still runs. If `quorate status` there shows a leader, do not start this member after "
+           "a recovery: empty its data_dir instead\n";
+  }
+}
+
 }  // namespace
 
 int run_recover(const RecoverOptions& options, std::ostream& out, std::ostream& err) {
@@ -56,6 +72,7 @@ int run_recover(const RecoverOptions& options, std::ostream& out, std::ostream& 
     return kExitFailed;
   }
   print_report(report.value(), out);
+  warn_of_running_members(report.value(), err);
   if (options.force) {
     out << "done: start this member; others join it with an empty data_dir\n";
     return kExitOk;

@@ -42,8 +42,8 @@ int run_reload(const ReloadOptions& options, std::ostream& out, std::ostream& er
 }
 
 int run_upgrade(const UpgradeOptions& options, std::ostream& out, std::ostream& err) {
-  // The new process takes any file. The running one knows which keys that would hide, unless it
-  // cannot read the file.
+  // The new process checks only `db`, and release 0.3.0 does not tell it that. The running process
+  // knows which keys the file would hide, unless it cannot read the file.
   std::ostringstream ignored;
   if (const auto reload = ask_for_reload({.admin = options.admin, .dry_run = true}, ignored)) {
     if (const auto why = control::refusal_for_hidden_keys(reload.value().changes)) {

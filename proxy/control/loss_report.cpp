@@ -45,11 +45,13 @@ std::string amount_text(const cluster::LossFindings& found) {
 }
 
 /// Returns "; 500 keys at …, and 100 keys afterwards", as far as that is known.
-std::string keys_around_text(const cluster::LossBounds& bounds) {
+std::string keys_around_text(const cluster::Loss& loss) {
+  const cluster::LossBounds& bounds = loss.findings.bounds;
   if (!bounds.keys_after) return {};
+  const std::string start = loss.cause == cluster::LossCause::kLostQuorum ? "; about " : "; ";
   const std::string after = base::counted(*bounds.keys_after, "key") + " afterwards";
-  if (!bounds.keys_before) return "; " + after;
-  return fmt::format("; {} at {}, and {}", base::counted(*bounds.keys_before, "key"),
+  if (!bounds.keys_before) return start + after;
+  return fmt::format("{}{} at {}, and {}", start, base::counted(*bounds.keys_before, "key"),
                      date_of_second(bounds.counted_at), after);
 }
 
@@ -79,7 +81,7 @@ std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss) {
   }
   std::string text = amount_text(found);
   // A replica that was in sync has about as many keys, whatever it lacks.
-  if (loss.cause != cluster::LossCause::kTakeover) text += keys_around_text(found.bounds);
+  if (loss.cause != cluster::LossCause::kTakeover) text += keys_around_text(loss);
   if (found.stage == cluster::LossStage::kUnread) {
     text += "; counted if the former primary answers again without a restart";
   }

@@ -43,7 +43,7 @@ enum class ControlMutation : uint16_t {
   kDeleteClaimedMark,
   kRepairNewerGeneration,
   kFlushForeignCache,
-  kStopWritesOfNewPrimary,
+  kReadBackNewPrimary,
   kOverwriteNewerLibrary,
   // Releases.
   kOverwriteNewerReplica,

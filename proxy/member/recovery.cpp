@@ -141,6 +141,7 @@ base::Result<RecoveryReport, std::string> recover(storage::Directory& directory,
       report.kept = described(member);
     } else {
       report.removed.push_back(described(member));
+      report.removed_addresses.push_back(member.address);
     }
   }
   for (const auto& [serial, pool] : map.pools) {

@@ -23,7 +23,8 @@ struct RecoveryReport {
   uint32_t generation = 0;           ///< the new generation
   std::string kept;                  ///< this member
   std::vector<std::string> removed;  ///< removed members, such as "b (2) at 10.0.0.2:7400"
-  std::vector<std::string> pools;    ///< "cache: 3 backends, epoch 17"
+  std::vector<std::string> removed_addresses;
+  std::vector<std::string> pools;  ///< "cache: 3 backends, epoch 17"
 };
 
 /// Returns the report, or an error message for the operator. Recovers only if `write` is true;

@@ -180,7 +180,7 @@ int Process::run() {
   // The handlers come first: a signal may arrive as soon as a port or the ready file exists.
   if (loaded) signals_.start(&loop_);
   const bool is_takeover = takeover_.is_taking_over();
-  const bool started = loaded && bind_ports() && start_membership();
+  const bool started = loaded && read_state_files() && bind_ports() && start_membership();
   if (started) start_workers();
   if (started && is_takeover) {
     takeover_.begin();
@@ -226,6 +226,7 @@ void Process::list_components() {
   components_.emplace<control::PolicyReporter>(settings_, topology_, queries_, facts_);
   components_.emplace<control::RolloutDriver>(settings_, topology_);
   components_.add(stages_file_);
+  components_.add(databases_file_);
   components_.add(discoverer_);
   components_.add(resolver_);
   components_.add(service_);
@@ -436,15 +437,32 @@ bool Process::inherit_sockets() {
   return !why || cannot_start("cannot take over", {{"why", *why}});
 }
 
-bool Process::bind_ports() {
-  auto why = stages_file_.read(settings_.cluster.data_dir);
+bool Process::read_state_files() {
+  auto why = stages_file_.read(settings_.cluster.data_dir, "encryption-stages");
+  if (!stages_file_.saved().empty() && !topology_.minimum_stages().inherit(stages_file_.saved()))
+    why = stages_file_.path() + " is damaged";
   if (why) {
     return cannot_start(
         "cannot read the stages of encryption",
         {{"why", *why}, {"hint", "if `quorate diff` shows no difference, delete the file"}});
   }
+  why = databases_file_.read(settings_.cluster.data_dir, "databases");
+  if (why) return cannot_start("cannot read the data_dir", {{"why", *why}});
+  // An upgrade repeats the flags of the first start, which were no consent to this file.
+  const bool is_upgrade = takeover_.is_taking_over();
+  if (options_.allows_hidden_keys && !is_upgrade) return true;
+  why =
+      control::changed_database(takeover_.databases().value_or(databases_file_.saved()), settings_);
+  return !why || cannot_start("clients would not find their keys",
+                              {{"why", *why},
+                               {"hint", std::string("correct the file; quorate ") +
+                                            (is_upgrade ? "reload" : "run") +
+                                            " --allow-hidden-keys takes it anyway"}});
+}
+
+bool Process::bind_ports() {
   topology_.build_plan(settings_, {}, {});
-  why = listeners_.prepare(settings_, facts_.workers, false);
+  auto why = listeners_.prepare(settings_, facts_.workers, false);
   if (why) {
     listeners_.abandon();
     return cannot_start(*why, {});

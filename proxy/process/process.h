@@ -26,6 +26,7 @@
 #include "proxy/common/log.h"
 #include "proxy/common/timer.h"
 #include "proxy/control/api/io/change_api.h"
+#include "proxy/control/apply/reload_lines.h"
 #include "proxy/control/discovery/io/discoverer.h"
 #include "proxy/control/discovery/io/resolver.h"
 #include "proxy/control/faults/io/fault_distributor.h"
@@ -34,11 +35,11 @@
 #include "proxy/control/health/io/health_checker.h"
 #include "proxy/control/incidents/io/incident_tracker.h"
 #include "proxy/control/io/component.h"
+#include "proxy/control/io/state_file.h"
 #include "proxy/control/metrics/io/stats_collector.h"
 #include "proxy/control/migration/io/migration_driver.h"
 #include "proxy/control/quorum/io/forwarding.h"
 #include "proxy/control/quorum/io/quorum_controller.h"
-#include "proxy/control/rollout/io/stages_file.h"
 #include "proxy/control/scripts/io/busy_script_tracker.h"
 #include "proxy/control/shards/io/shard_service.h"
 #include "proxy/drill/api/io/drill_service.h"
@@ -87,6 +88,10 @@ class Process {
   // Start. A step returns false if the process cannot start.
   bool load_configuration();
   bool inherit_sockets();
+  bool read_state_files();
+  bool owns_data_dir() {
+    return !takeover_.is_taking_over() && membership_.handover().owns_data_dir();
+  }
   bool bind_ports();
   void check_new_pools();
   bool start_membership();
@@ -165,9 +170,10 @@ class Process {
   control::LateChecker late_checker_{settings_, topology_, health_checker_.health()};
   Reloader reloader_;
   Signals signals_;
-  control::StagesFile stages_file_{
-      &loop_, topology_.minimum_stages(),
-      [this] { return !takeover_.is_taking_over() && membership_.handover().owns_data_dir(); }};
+  control::StateFile stages_file_{&loop_, [this] { return topology_.minimum_stages().encode(); },
+                                  [this] { return owns_data_dir(); }};
+  control::StateFile databases_file_{&loop_, [this] { return control::databases_of(settings_); },
+                                     [this] { return owns_data_dir(); }};
 
   control::Components components_{phase_};
 };

@@ -184,6 +184,8 @@ bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pendin
     return filters_.lease_waits.take_reply(session, link, reply);
   if (pending.shape == relay::kPop) return blocking_.pops.on_reply(session, reply);
   if (pending.is_blocking) return blocking_.unblocker.replace_reply(session, pending, reply);
+  if (InvalidationQueue::hides_own_writes(session))
+    shared_.invalidation_queue.note_write(session, link, reply);
   if (reply.starts_with('*')) return retries_.on_executed(session, link, reply);
   return data_.scripts.retry(session, link, pending, reply);
 }

@@ -1,5 +1,6 @@
 #include "proxy/redis/shard_retries.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "backends/link/error_replies.h"
@@ -81,13 +82,14 @@ bool ShardRetries::hold(link::Link& link, std::string_view error) {
 
 bool ShardRetries::on_executed(Session& session, link::Link& link, std::string_view reply) {
   const link::Pending& pending = link.pendings().front();
-  // Among the requests of shape kRepeat, only a transaction has needs_sync on a pinned link.
+  // This leaves transactions, and the writes of a client with NOLOOP, which have no probe.
   if (link.kind() != link::LinkKind::kPinned || !pending.needs_sync || pending.opcode != 0) {
     return false;
   }
-  // A server that has refused the probe, and no queued command, has run nothing that writes.
-  if (pending.runs_script || link.redis.probed_script != link.popped() ||
-      !refuses_for_now(link.redis.probe_error)) {
+  // A server that has refused a script like the probe, and no queued command, has run nothing that
+  // writes. Any other error, such as -OOM, may come from a server that has just become writable.
+  if (link.redis.probed_script != link.popped() || !refuses_for_now(link.redis.probe_error) ||
+      std::ranges::count(link::inner_errors(reply), link.redis.probe_error) == 0) {
     return false;
   }
   link.redis.follows_redirects = true;

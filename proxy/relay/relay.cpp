@@ -103,7 +103,11 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
     link::Backend& backend = core_.backends[server->id];
     // No true mark will correct the fence that a forged one has shown.
     if (old.forgeries != server->mark_check.forgeries) backend.known_fence = 0;
-    if (old.view != server->mark_check.view || old.fence != server->mark_check.fence)
+    // After `pool adopt`, an old connection may still lead to the address' former server.
+    const bool has_other_data = old.data_id != 0 && old.data_id != server->mark_check.data_id;
+    if (has_other_data) recovery_.on_new_users(backend);
+    if (has_other_data || old.view != server->mark_check.view ||
+        old.fence != server->mark_check.fence)
       handshakes_.on_new_view(backend, old.fence);
   }
   for (link::Backend* removed : removed_from_shards) recovery_.on_removed(*removed);

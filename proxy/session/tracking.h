@@ -76,12 +76,14 @@ struct Tracking {
   size_t waiting_bytes = 0;
   std::unique_ptr<Change> change;
   std::map<uint64_t, OwnWrite> own_writes;  ///< BCAST with NOLOOP: by the hash of the key
-  std::string refusal;                      ///< the error for the current command, without its "-"
+  Invalidation own_change{};  ///< NOLOOP: the last command that has changed a key, and that key
+  std::string refusal;        ///< the error for the current command, without its "-"
 
   /// Returns the approximate memory of the tracking state.
   size_t held_bytes() const {
     size_t bytes = sizeof(Tracking) + waiting_bytes + waiting.size() * sizeof(Invalidation);
     bytes += own_writes.size() * 128;  // a node and its vector
+    bytes += own_change.keys.size();
     for (const Source& source : sources) bytes += sizeof(Source) + source.held.size();
     for (const std::string& prefix : options.prefixes) bytes += sizeof(std::string) + prefix.size();
     return bytes;

@@ -54,7 +54,6 @@ NOT_IN_A_SHARD = [
     "/notifications: evicted events",
     "/DISCARD should not fail during OOM",
     "/Unblocked BLMOVE gets notification",
-    "/on tracking table key eviction",
 ]
 SKIPPED = {"three": NOT_OVER_SEVERAL, "async": NOT_IN_A_SHARD, "all": NOT_IN_A_SHARD}
 REFUSED_BY_SHARD = "manages the replication of this pool"

@@ -1,17 +1,22 @@
 #include "backends/redis/persistence/persistence.h"
 
+#include <array>
+#include <string>
+
 namespace quorate::redis {
 
-cluster::Persistence persistence_of(
-    const std::function<std::optional<std::string_view>(std::string_view name)>& value_of) {
+cluster::Persistence persistence_of(const std::function<wire::RespTree(size_t index)>& reply_for) {
   using enum cluster::Persistence;
-  for (const std::string_view name : kPersistenceSettings) {
-    if (!value_of(name)) return kUnknown;
+  std::array<std::string, std::size(kPersistenceSettings)> values;
+  for (size_t i = 0; i < values.size(); ++i) {
+    const wire::RespTree reply = reply_for(i);
+    if (reply.elements.size() != 2) return kUnknown;
+    values[i] = reply.elements[1].text;
   }
-  if (value_of("appendonly") != "yes") return value_of("save") == "" ? kNone : kSnapshots;
-  if (value_of("appendfsync") == "no" || value_of("no-appendfsync-on-rewrite") == "yes")
-    return kUnsyncedLog;
-  return value_of("appendfsync") == "always" ? kAlways : kEverySecond;
+  const auto& [save, appendonly, appendfsync, no_sync_on_rewrite] = values;
+  if (appendonly != "yes") return save.empty() ? kNone : kSnapshots;
+  if (appendfsync == "no" || no_sync_on_rewrite == "yes") return kUnsyncedLog;
+  return appendfsync == "always" ? kAlways : kEverySecond;
 }
 
 }  // namespace quorate::redis

@@ -11,6 +11,8 @@ namespace {
 /// the barrier never stops trying.
 constexpr std::chrono::seconds kLongestSaveBackoff{60};
 constexpr size_t kLongestSaveRefusal = 100;
+constexpr const char* kRewriteHasFailed =
+    "has failed to rewrite its append-only file; its log says why";
 
 }  // namespace
 
@@ -36,8 +38,7 @@ SaveBarrier::Action SaveBarrier::on_info(const Info& info, base::Instant now) {
   if (is_saving) {
     has_begun_ = baseline_.has_value();
     // Redis itself repeats a first rewrite that fails.
-    if (has_log && info["aof_last_bgrewrite_status"] == "err")
-      problem_ = "has failed to rewrite its append-only file; its log says why";
+    if (has_log && info["aof_last_bgrewrite_status"] == "err") problem_ = kRewriteHasFailed;
     return Action::kWait;
   }
   if (!(has_log ? has_synced_log(info) : has_snapshot(info))) return ask_for_save(info, now);
@@ -65,7 +66,7 @@ bool SaveBarrier::has_synced_log(const Info& info) {
   const bool has_counted = std::exchange(baseline_, rewrites).value_or(rewrites) < rewrites;
   if (!std::exchange(has_begun_, false) && !has_counted) return false;
   if (info["aof_last_bgrewrite_status"] == "ok") return true;
-  problem_ = "has failed to rewrite its append-only file; its log says why";
+  problem_ = kRewriteHasFailed;
   return false;
 }
 

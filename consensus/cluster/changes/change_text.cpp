@@ -171,7 +171,8 @@ class Describer {
     return "allow script " + c.name + " of " + c.pool;
   }
   std::string operator()(const NoteUnmarked& c) const {
-    return "note servers without a foreign mark: " + std::to_string(c.servers.size());
+    return "note servers without a foreign mark: " +
+           std::to_string(c.servers.size() + c.ids.size());
   }
   std::string operator()(const NoteJoinRefusal& c) const {
     return c.join_refusal.text.empty()

@@ -30,6 +30,13 @@ ClusterVersion version_needed(const Kind&) {
   return 3;
 }
 
+template <OneOf<AcknowledgeLosses, NoteOwnWrites, ReadmitBackend, NotePersistence, NoteUnmarked,
+                NoteSuperseded, RequestSave, NoteSave>
+              Kind>
+ClusterVersion version_needed(const Kind&) {
+  return 4;
+}
+
 ClusterVersion version_needed(Protocol protocol) {
   switch (protocol) {
     case Protocol::kRedis:
@@ -152,8 +159,6 @@ ClusterVersion version_needed(const NoteLoss& change) {
   return change.findings.bounds != LossBounds{} ? 4 : 3;
 }
 
-ClusterVersion version_needed(const AcknowledgeLosses&) { return 4; }
-
 ClusterVersion version_needed(const NoteJoinRefusal& change) {
   return change.join_refusal.is_mark_changed || change.join_refusal.ignored ? 4 : 3;
 }
@@ -162,20 +167,13 @@ ClusterVersion version_needed(const NoteJoinRefusal& change) {
 /// (group/version_tracker.h).
 ClusterVersion version_needed(const RaiseVersion&) { return kFirstClusterVersion; }
 
-ClusterVersion version_needed(const NoteOwnWrites&) { return 4; }
 ClusterVersion version_needed(const ThawSlots& change) {
   const auto is_old = [](const ThawSlots::Returned& one) { return !one.incarnation; };
   return !change.is_automatic && std::ranges::all_of(change.returned, is_old) ? kFirstClusterVersion
                                                                               : 4;
 }
-ClusterVersion version_needed(const ReadmitBackend&) { return 4; }
-ClusterVersion version_needed(const NotePersistence&) { return 4; }
 
 ClusterVersion version_needed(const NoteRelease&) { return 2; }
-ClusterVersion version_needed(const NoteUnmarked&) { return 4; }
-ClusterVersion version_needed(const NoteSuperseded&) { return 4; }
-ClusterVersion version_needed(const RequestSave&) { return 4; }
-ClusterVersion version_needed(const NoteSave&) { return 4; }
 ClusterVersion version_needed(const NoteBusyScripts& change) {
   return change.record == without_users(change.record) ? 3 : 4;
 }

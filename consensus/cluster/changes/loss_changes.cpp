@@ -44,23 +44,36 @@ LossCause cause_of_change(const Shard& before, const ShardServer& primary) {
 /// A cache may forget any key. Each acknowledged write of `all` is at the replica, once no proxy
 /// can acknowledge by an older consistency.
 bool is_harmless(const PoolSpec& spec, const Shard& shard, LossCause cause) {
-  const bool all_keys_wait =
-      spec.consistency == Consistency::kAll &&
-      (!shard.is_fencing || mutated(ShardMutation::kHarmlessBeforeFence)) &&
-      std::ranges::count(spec.prefixes, Consistency::kAsync, &PrefixRule::consistency) == 0;
+  const bool all_keys_wait = spec.consistency == Consistency::kAll &&
+                             (!shard.is_fencing || mutated(ShardMutation::kHarmlessBeforeFence)) &&
+                             !spec.has_keys_with(Consistency::kAsync);
   return spec.protocol == Protocol::kMemcached || (cause == LossCause::kTakeover && all_keys_wait);
 }
 
-bool has_keys_that_wait(const PoolSpec& spec) {
-  return spec.consistency == Consistency::kAll ||
-         std::ranges::count(spec.prefixes, Consistency::kAll, &PrefixRule::consistency) != 0;
+/// Returns what the map alone tells of a loss. `has_diverged` is about the new primary.
+LossFindings first_findings(const PoolSpec& spec, const Shard& before, LossCause cause,
+                            bool has_diverged) {
+  const auto unknown = [](const char* why) {
+    return LossFindings{.stage = LossStage::kEstimated, .remark = why};
+  };
+  // Its offset covers the commands that it has skipped, so no count can find them.
+  if (has_diverged) return unknown("the new primary had failed to apply replicated commands");
+  if (cause == LossCause::kRestart &&
+      std::ranges::any_of(before.managed, &ManagedServer::has_diverged)) {
+    return unknown(
+        "the primary has restarted, and a replica that may have newer data had failed to apply "
+        "replicated commands");
+  }
+  if (cause == LossCause::kDemotion)
+    return unknown("the primary has been a replica, so its data may have been replaced");
+  return {.stage = is_harmless(spec, before, cause) ? LossStage::kHarmless : LossStage::kNew};
 }
 
 /// `async` may lose the writes that the replica in sync has not got. No mode with replicas expects
 /// that a shard goes on with other data than that.
 bool is_expected_by(const PoolSpec& spec, const Shard& shard, LossCause cause) {
   if (spec.protocol == Protocol::kMemcached || !has_shard_replicas(spec.consistency)) return true;
-  if (!has_keys_that_wait(spec))
+  if (!spec.has_keys_with(Consistency::kAll))
     return cause == LossCause::kTakeover || cause == LossCause::kRejoin;
   return cause == LossCause::kTakeover && !shard.is_fencing;
 }
@@ -117,27 +130,10 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
   // The lost writes may be those of `pool reencrypt`.
   pool.rollout.state = std::min(pool.rollout.state, RolloutState::kComplete);
   pool.rollout.was_rewritten = false;
-  LossFindings findings;
   const ManagedServer* successor = before.find_managed(next.primary.backend);
-  if (successor != nullptr && successor->has_diverged) {
-    // Its offset covers the commands that it has skipped, so no count can find them.
-    findings = {.stage = LossStage::kEstimated,
-                .remark = "the new primary had failed to apply replicated commands"};
-  } else if (cause == LossCause::kRestart &&
-             std::ranges::any_of(before.managed, &ManagedServer::has_diverged)) {
-    findings = {.stage = LossStage::kEstimated,
-                .remark =
-                    "the primary has restarted, and a replica that may have newer data had "
-                    "failed to apply replicated commands"};
-  } else if (cause == LossCause::kDemotion) {
-    findings = {.stage = LossStage::kEstimated,
-                .remark = "the primary has been a replica, so its data may have been replaced"};
-  } else if (is_harmless(pool.spec, before, cause)) {
-    findings.stage = LossStage::kHarmless;
-  }
+  const bool has_diverged = successor != nullptr && successor->has_diverged;
   const bool is_expected =
-      is_expected_by(pool.spec, before,
-                     successor != nullptr && successor->has_diverged ? LossCause::kGivenUp : cause);
+      is_expected_by(pool.spec, before, has_diverged ? LossCause::kGivenUp : cause);
   add_loss_of_shard(map, pool,
                     {.shard = next.name,
                      .view = next.view,
@@ -146,10 +142,11 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
                      .successor = next.primary.backend,
                      .former_address = map.backends.at(before.primary.backend).spec.address,
                      .successor_address = map.backends.at(next.primary.backend).spec.address,
-                     .findings = std::move(findings),
+                     .findings = first_findings(pool.spec, before, cause, has_diverged),
                      .is_expected = is_expected});
 }
 
+// Only the log entries of release 0.3.0 have SetShard::outside, and so only they make a kRejoin.
 void record_outside_writes(const ClusterMap& map, Pool& pool, const SetShard& change) {
   const SetShard::OutsideWrites& outside = change.outside;
   if (outside.server.backend == BackendSerial{}) return;
@@ -241,6 +238,12 @@ Applied carry_out(ClusterMap& map, const NoteUnmarked& change) {
     if (backend == map.backends.end()) continue;
     backend->second.unmarked_data = server.data;
     if (server.was_forged) ++backend->second.forgeries;
+  }
+  for (const NoteUnmarked::DataId& one : change.ids) {
+    const auto backend = map.backends.find(one.backend);
+    if (backend == map.backends.end() || backend->second.spec.address != one.address) continue;
+    backend->second.data_id = one.id;
+    backend->second.refuses_data_id = one.is_refused;
   }
   return {};
 }

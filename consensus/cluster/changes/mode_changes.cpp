@@ -7,12 +7,21 @@
 #include <algorithm>
 
 #include "consensus/cluster/changes/change_steps.h"
+#include "consensus/cluster/changes/saves.h"
 #include "consensus/cluster/shard_name.h"
 
 namespace quorate::cluster {
 
 std::optional<std::string> refusal_for_new_consistency(const ClusterMap& map, const Pool& pool) {
   if (pool.spec.protocol != Protocol::kRedis) return std::nullopt;
+  for (const Backend* server : map.backends_in(pool.serial)) {
+    // Failover reads no data ids, and would give that data the shard's mark.
+    const bool serves = shard_of(map, *server) == nullptr || is_primary(map, *server);
+    if (!has_shard_replicas(pool.spec.consistency) && serves && server->data_id != 0 &&
+        !server->join_refusal.text.empty()) {
+      return server->spec.address + " " + server->join_refusal.text;
+    }
+  }
   for (const Shard& shard : pool.shards) {
     // Such a shard has no replica yet. If it cannot be opened, the pool must be able to go back.
     if (!shard.is_open()) continue;
@@ -49,8 +58,9 @@ std::optional<std::string> refusal_for_none(const ClusterMap& map, const Pool& p
       const ManagedServer* known = shard.find_managed(server->serial);
       const bool stays = (known != nullptr && !known->released.is_set) ||
                          shard.find_replica(server->serial) != nullptr;
-      if (stays && server->serial != shard.primary.backend)
-        return name + " has not released " + server->spec.address;
+      if (!stays || server->serial == shard.primary.backend) continue;
+      const auto save = save_waits_for(map, pool);
+      return name + " has not released " + server->spec.address + (save ? ", and " + *save : "");
     }
   }
   return std::nullopt;

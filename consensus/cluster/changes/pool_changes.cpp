@@ -25,8 +25,9 @@ void redefine(Backend& backend, const BackendSpec& spec) {
   if (backend.spec.address != spec.address) {
     backend.run_id.clear();
     backend.flaps = 0;
+    backend.data_id = 0;
     if (backend.state == BackendState::kEjected) backend.state = BackendState::kUp;
-    backend.by_operator = false;
+    backend.by_operator = backend.refuses_data_id = false;
   }
   if (backend.spec.spare != spec.spare) backend.stands_in_for = {};
   backend.spec = spec;

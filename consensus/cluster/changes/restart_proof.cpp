@@ -59,7 +59,7 @@ void begin_proof(const ClusterMap& map, Pool& pool, const Shard& before) {
   }
   // The number counts neither the writes of `async` nor the keys that a migration copies.
   if (pool.spec.consistency != Consistency::kAll || before.is_fencing || pool.migration ||
-      std::ranges::count(pool.spec.prefixes, Consistency::kAsync, &PrefixRule::consistency) != 0) {
+      pool.spec.has_keys_with(Consistency::kAsync)) {
     return;
   }
   WritePosition kept{UINT32_MAX, WritePosition::kAnywhere};

@@ -67,6 +67,7 @@ SaveGate gate_of_request(const ClusterMap& map, RequestSave request, uint64_t nu
     if (number == 0 || saves.finished < number) gate.is_open = false;
     if (number == 0 || saves.requested < number) is_requested = false;
   }
+  request.least = std::max(request.least, Persistence::kNone);
   if (!is_requested) gate.request = std::move(request);
   return gate;
 }
@@ -80,10 +81,22 @@ void finish_saves(Saves& saves, uint64_t number) {
 }  // namespace
 
 RequestSave save_of_pool(const ClusterMap& map, const Pool& pool) {
-  RequestSave request{.pool = pool.serial};
+  RequestSave request{.pool = pool.serial, .least = Persistence::kNone};
   for (const Backend* server : map.backends_in(pool.serial)) {
     if (has_current_data(map, *server) && server->persistence != Persistence::kNone)
       request.servers.push_back(server->serial);
+  }
+  return request;
+}
+
+RequestSave save_before_none(const ClusterMap& map, const Pool& pool) {
+  RequestSave request{.pool = pool.serial, .least = Persistence::kNone};
+  for (const Shard& shard : pool.shards) {
+    std::vector<const Backend*> servers = servers_of(map, pool, shard);
+    std::erase_if(servers, [](const Backend* one) { return !has_files(one->persistence); });
+    if (servers.size() < 2) continue;
+    // A failover can still make any of them the primary.
+    for (const Backend* one : servers) request.servers.push_back(one->serial);
   }
   return request;
 }
@@ -176,6 +189,7 @@ Applied carry_out(ClusterMap& map, const RequestSave& change) {
   const uint64_t request = ++map.epoch;
   for (const BackendSerial serial : change.servers) {
     Saves& saves = map.backends.at(serial).saves;
+    if (!saves.is_pending()) saves.problem.clear();
     saves.requested = request;
     saves.least = std::max(saves.least, change.least);
     if (!change.skips) continue;
@@ -199,6 +213,9 @@ Applied carry_out(ClusterMap& map, const NoteSave& change) {
   Saves& saves = map.backends.at(change.backend).saves;
   if (change.problem.empty()) finish_saves(saves, change.request);
   saves.problem = change.problem;
+  // Optional requests are dropped, and do not count as finished. The problem stays for the command.
+  if (!change.problem.empty() && saves.least == Persistence::kUnknown)
+    saves.requested = saves.finished;
   return {number(change.backend)};
 }
 

@@ -18,6 +18,8 @@ namespace quorate::cluster {
 /// Returns the request for each server whose data the pool uses now, unless the server is known to
 /// have no files. Its `servers` may be empty.
 RequestSave save_of_pool(const ClusterMap& map, const Pool& pool);
+/// Returns the request for each server with files whose shard has another server with files.
+RequestSave save_before_none(const ClusterMap& map, const Pool& pool);
 /// Returns the servers that must save now, ascending.
 std::vector<const Backend*> pending_saves(const ClusterMap& map, const Pool& pool);
 /// Returns a sentence that says which save the pool waits for, or nullopt.

@@ -27,6 +27,10 @@ bool forget_removed_servers(const ClusterMap& map, const Pool& pool, Shard& shar
     return !is_server_of(map, pool, shard, replica.server.backend);
   });
   if (gone > 0) ++shard.index;
+  if (map.cluster_version >= 4) {
+    std::erase_if(shard.unverified,
+                  [&](BackendSerial one) { return !is_server_of(map, pool, shard, one); });
+  }
   if (shard.find_replica(shard.failover_target) == nullptr) shard.failover_target = {};
   return is_server_of(map, pool, shard, shard.primary.backend);
 }
@@ -42,7 +46,7 @@ void fence_former_primary(const Shard& before, Shard& next) {
   ManagedServer* primary = next.find_managed(next.primary.backend);
   if (primary == nullptr || std::exchange(primary->fence, 0) == 0 || primary == former) return;
   // The server is the primary again before it was fenced, so proxies with an older consistency may
-  // still be connected. A replica is in sync with an open fence only if it cannot be fenced at all.
+  // still be connected. Only release 0.3.0 puts a replica with an open fence in sync.
   const ShardReplica* replica = before.find_replica(next.primary.backend);
   if (replica == nullptr || replica->stage != ReplicaStage::kInSync) {
     next.is_fencing = true;

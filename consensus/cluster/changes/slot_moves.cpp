@@ -225,8 +225,10 @@ Verdict check_lossy_thaw(const ClusterMap& map, const SlotRun& run, const ThawSl
   return std::nullopt;
 }
 
-Loss loss_of_thaw(uint32_t slots, uint32_t emptied) {
+/// The loss has no shard. Its view is `configuration`, the pool's highest before the recovery.
+Loss loss_of_thaw(uint32_t slots, uint32_t emptied, uint32_t configuration) {
   Loss loss;
+  loss.view = configuration;
   loss.cause = LossCause::kLostQuorum;
   loss.findings.stage = LossStage::kEstimated;
   loss.findings.remark =
@@ -452,6 +454,7 @@ Applied carry_out(ClusterMap& map, const ThawSlots& change) {
   uint32_t lossy = 0;
   uint32_t emptied = 0;
   std::set<BackendSerial> formers;
+  const uint32_t highest = std::ranges::max(pool.slots, {}, &SlotRun::configuration).configuration;
   pool.slots = apart(pool.slots);
   for (SlotRun& slot : pool.slots) {
     if (!is_thawed_by(map, pool, slot, change)) continue;
@@ -483,7 +486,7 @@ Applied carry_out(ClusterMap& map, const ThawSlots& change) {
   }
   tidy(pool);
   if (map.cluster_version < 4) return {number(change.pool), pool.epoch};
-  if (lossy != 0) add_loss(pool, loss_of_thaw(lossy, emptied));
+  if (lossy != 0) add_loss(pool, loss_of_thaw(lossy, emptied, highest));
   const uint64_t epoch =
       change_ring(map, change.pool, [&] { admit_returned(map, change, formers); });
   return {number(change.pool), epoch};

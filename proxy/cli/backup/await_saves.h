@@ -9,9 +9,9 @@
 
 namespace quorate::backup {
 
-/// Throws unless the servers have saved. With `outwaits_problems`, a server that cannot save does
-/// not end the wait. REQUIRES: `pool` is one of PoolAccess::saving_pools.
-void await_saves(CommandRun& run, const std::string& pool, bool outwaits_problems);
+/// Throws unless the servers have saved. A server that cannot save ends the wait only if the save
+/// `is_optional`. REQUIRES: `pool` is one of PoolAccess::saving_pools.
+void await_saves(CommandRun& run, const std::string& pool, bool is_optional = false);
 
 /// Waits for all PoolAccess::saving_pools. A failure is only a warning, because a restore and an
 /// import leave their source as it is.

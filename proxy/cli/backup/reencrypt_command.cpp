@@ -125,7 +125,7 @@ class Reencryption {
   }
 
   void save() {
-    if (pool_.saving_pools.contains(pool_.name)) return await_saves(command_, pool_.name, true);
+    if (pool_.saving_pools.contains(pool_.name)) return await_saves(command_, pool_.name);
     if (pool_.endpoint.is_memcached) return;
     progress_.note(
         "warning: this proxy cannot make the servers save; if they have persistence, let them save "

@@ -134,6 +134,11 @@ int await_moves(const AwaitOptions& options, std::ostream& err) {
           "quorate: the new server is in the pool, but no slot moves without a majority\nnext: " +
           config::printable(hint) + "\n";
       now.exit_code = kExitFailed;
+    } else if (!options.all && slots.frozen != 0 && !hint.empty()) {
+      now.message +=
+          "quorate: the slots have lost their majority again\nnext: " + config::printable(hint) +
+          "\n";
+      now.exit_code = kExitFailed;
     } else if (progress.is_done()) {
       now.exit_code = kExitOk;
     } else if (!waits_for_all && progress.is_stalled()) {

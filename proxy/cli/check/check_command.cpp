@@ -220,9 +220,8 @@ std::optional<std::string> forbidden_save_of(const BackendCheck& check) {
       check.pool->discovery != config::Discovery::kNone) {
     return std::nullopt;
   }
-  client::BlockingClient server(check.backend.address, check.pool->protocol,
-                                {.user = check.backend.user, .password = check.backend.password},
-                                check.pool->limits.connect_timeout);
+  auto server =
+      client::log_in(check.backend, check.pool->protocol, check.pool->limits.connect_timeout);
   if (!server.ok() || redis::refusal_of_trial(server.exchange(redis::kBeginTrial)))
     return std::nullopt;
   const std::string command = has_log(persistence) ? "BGREWRITEAOF" : "BGSAVE";

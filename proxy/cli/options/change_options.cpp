@@ -344,6 +344,8 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
                   "the consistency mode; the data stays")
       ->check(CLI::IsMember({"none", "async", "all"}));
   add_agreed_settings(*set, change.request);
+  set->add_flag("--force", change.request.force,
+                "go to none although a primary persists less than its replica");
   add_migration_flags(*set, change);
 }
 

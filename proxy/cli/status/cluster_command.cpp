@@ -157,7 +157,6 @@ void write_memory(const admin::MemoryReply& memory, std::ostream& out) {
   clients.write_section(out);
 }
 
-/// Prints the slot counts of the quorum pools, if there are any.
 void write_power_failure_costs(const admin::StatusReply& status, std::ostream& out) {
   const char* before = "\n";
   for (const admin::PoolReply& pool : status.pools) {
@@ -166,6 +165,7 @@ void write_power_failure_costs(const admin::StatusReply& status, std::ostream& o
   }
 }
 
+/// Prints the slot counts of the quorum pools, if there are any.
 void write_replication(const admin::StatusReply& status, std::ostream& out) {
   Table table({"POOL", "REPLICAS", "SLOTS-STABLE", "MOVING", "QUEUED", "BLOCKED", "QUORUM-LOST",
                "UNAVAILABLE", "OWNED-BY-THIS-PROXY", "NO-OWNER"});

@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "consensus/base/error.h"
+#include "consensus/base/text.h"
+#include "consensus/ring/hash.h"
 #include "proxy/config/address.h"
 #include "proxy/config/diff.h"
 #include "proxy/config/dns_names.h"
@@ -127,6 +129,49 @@ void add_database_lines(const config::PoolSettings& old, const config::PoolSetti
   }
 }
 
+/// A line of databases_of(). The address and the name may be secrets, so it has their hashes.
+struct DatabaseLine {
+  std::string server;
+  std::string name;
+  std::string db;
+};
+
+DatabaseLine database_line(const config::PoolSettings& pool, const config::BackendSettings& entry) {
+  const auto hash = [&pool](const std::string& text) {
+    return fmt::format("{:016x}", ring::hash_of(ring::HashKind::kXxh3, pool.name + "\n" + text));
+  };
+  return {hash(entry.address.text()), hash(entry.name), std::to_string(entry.db)};
+}
+
+std::vector<DatabaseLine> database_lines_in(std::string_view text) {
+  std::vector<DatabaseLine> lines;
+  while (!text.empty()) {
+    DatabaseLine& line = lines.emplace_back();
+    line.server = base::cut_at(text, ' ');
+    line.name = base::cut_at(text, ' ');
+    line.db = base::cut_at(text, '\n');
+  }
+  return lines;
+}
+
+/// Returns the line of `former` whose `db` the entry `own` has replaced, or nullptr. Several
+/// backends may share a server, and an entry may have got another name.
+const DatabaseLine* replaced_line(const DatabaseLine& own, const std::vector<DatabaseLine>& former,
+                                  const std::vector<DatabaseLine>& present) {
+  const auto has_database = [](const std::vector<DatabaseLine>& lines, const DatabaseLine& line) {
+    return std::ranges::any_of(lines, [&line](const DatabaseLine& one) {
+      return one.server == line.server && one.db == line.db;
+    });
+  };
+  const DatabaseLine* dropped = nullptr;
+  for (const DatabaseLine& line : former) {
+    if (line.server != own.server) continue;
+    if (line.name == own.name) return line.db == own.db ? nullptr : &line;
+    if (!has_database(present, line)) dropped = &line;
+  }
+  return has_database(former, own) ? nullptr : dropped;
+}
+
 /// Returns true if `next` has no entry for the backend of the entry `old`. An entry with another
 /// name will do, if it has the same address and database.
 bool has_left(const config::BackendSettings& old, const cluster::BackendSpec& backend,
@@ -194,6 +239,34 @@ std::optional<std::string> refusal_for_hidden_keys(const std::vector<std::string
     return "clients would not find their keys after this change: " +
            line.substr(0, line.find("  (")) +
            ". Correct the file; quorate reload --allow-hidden-keys applies it anyway";
+  }
+  return std::nullopt;
+}
+
+std::string databases_of(const config::Settings& settings) {
+  std::string text;
+  for (const config::PoolSettings& pool : settings.pools) {
+    if (pool.protocol != config::Protocol::kRedis) continue;
+    for (const config::BackendSettings& entry : pool.backends) {
+      const DatabaseLine line = database_line(pool, entry);
+      text += fmt::format("{} {} {}\n", line.server, line.name, line.db);
+    }
+  }
+  return text;
+}
+
+std::optional<std::string> changed_database(std::string_view former,
+                                            const config::Settings& settings) {
+  const std::vector<DatabaseLine> known = database_lines_in(former);
+  const std::vector<DatabaseLine> present = database_lines_in(databases_of(settings));
+  for (const config::PoolSettings& pool : settings.pools) {
+    if (pool.protocol != config::Protocol::kRedis) continue;
+    for (const config::BackendSettings& entry : pool.backends) {
+      if (const DatabaseLine* was = replaced_line(database_line(pool, entry), known, present)) {
+        return fmt::format("a server of pool {} has had db {}, and the file says {}", pool.name,
+                           was->db, entry.db);
+      }
+    }
   }
   return std::nullopt;
 }

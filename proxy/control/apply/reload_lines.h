@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"
@@ -23,6 +24,12 @@ std::vector<std::string> reload_lines(const config::Settings& running,
 bool redirects_pool(const std::string& line);
 /// Returns why a reload with these lines needs --allow-hidden-keys, or nullopt.
 std::optional<std::string> refusal_for_hidden_keys(const std::vector<std::string>& lines);
+
+/// Returns the `db` of each Redis server in the file, as a text that the next process gets.
+std::string databases_of(const config::Settings& settings);
+/// Returns which `db` of that text a server has no longer in `settings`, or nullopt.
+std::optional<std::string> changed_database(std::string_view former,
+                                            const config::Settings& settings);
 
 /// Returns the line of a reload that is safe only if the values of the pool were rewritten.
 std::string rewrite_line(const std::string& pool);

@@ -169,6 +169,10 @@ std::vector<std::string> describe_consistency(const cluster::ClusterMap& map,
             "moves"};
   if (pool.spec.protocol == cluster::Protocol::kMemcached) {
     lines = {"the primaries keep their items; every other server of a shard is emptied"};
+  } else if (!has_shard_replicas(pool.spec.consistency)) {
+    lines.emplace_back(
+        "stop each proxy that is cut off from the cluster: it keeps \"none\", and a server that "
+        "restarts lets it write again");
   }
   std::map<std::string_view, size_t> servers;
   for (const auto& [serial, backend] : map.backends) {
@@ -177,6 +181,13 @@ std::vector<std::string> describe_consistency(const cluster::ClusterMap& map,
   }
   const auto alone =
       std::ranges::count_if(servers, [](const auto& one) { return one.second == 1; });
+  if (!has_shard_replicas(pool.spec.consistency) &&
+      pool.spec.protocol == cluster::Protocol::kRedis && alone < std::ssize(servers) &&
+      std::ranges::any_of(pool.shards, &cluster::Shard::is_open)) {
+    lines.emplace_back(
+        "a former replica that still has keys usually joins only after you have emptied it; "
+        "quorate status names it");
+  }
   if (alone > 0) {
     lines.push_back(fmt::format(
         "{} of {} shards have one server, and so one copy: add replicas with quorate backend add "

@@ -160,6 +160,9 @@ OrMessage<OperatorCommand> with_migration(OperatorCommand command, const Operato
   command.consequences.push_back(
       "the keys migrate while clients go on; at the end, commands wait for at most " +
       base::format_duration_ms(begin.max_pause_ms));
+  if (begin.is_forced)
+    command.consequences.emplace_back(
+        "the keys migrate even to a server that persists less than their source");
   if (begin.skips_saves) command.consequences.emplace_back(kRiskWithoutSaves);
   if (begin.from.nodes.size() == 1 && begin.ring.nodes.size() > 1) {
     command.consequences.emplace_back(

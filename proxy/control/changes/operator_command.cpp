@@ -11,6 +11,7 @@
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/changes/faulty_servers.h"
 #include "consensus/cluster/changes/rollout.h"
+#include "consensus/cluster/changes/saves.h"
 #include "proxy/config/address.h"
 #include "proxy/config/policies.h"
 #include "proxy/config/settings.h"
@@ -26,6 +27,20 @@ namespace quorate::control {
 namespace {
 
 using base::Failure;
+
+/// The map counts a server as intact until its restart is seen. That would freeze the slots again.
+const cluster::Backend* ejected_replica_of_frozen_slots(const cluster::ClusterMap& map,
+                                                        cluster::PoolSerial serial) {
+  const cluster::Pool& pool = map.pools.at(serial);
+  for (const cluster::Backend* one : map.backends_in(serial)) {
+    const auto needs_it = [&](const cluster::SlotRun& run) {
+      return is_frozen(pool, run) && pool.replica_sets[run.replica_set].contains(one->serial);
+    };
+    if (one->state == cluster::BackendState::kEjected && std::ranges::any_of(pool.slots, needs_it))
+      return one;
+  }
+  return nullptr;
+}
 
 OrMessage<const cluster::Member*> member_named(const cluster::ClusterMap& map,
                                                const std::string& name) {
@@ -366,6 +381,10 @@ class Planner {
       return refusal->text +
              (request_.without.empty() ? "; name backends that are gone for good (--without)" : "");
     }
+    if (const cluster::Backend* down = ejected_replica_of_frozen_slots(after, pool.serial)) {
+      return down->spec.name + " is ejected, and the recovered slots would need it: wait until " +
+             "it is back, or give it up (--without)";
+    }
     for (const cluster::ThawSlots::Returned& one : thaw.returned) {
       command_.consequences.push_back("keeps the data that " +
                                       map_.backends.at(one.backend).spec.name +
@@ -424,9 +443,37 @@ class Planner {
       command_.text = "pool " + spec.name + " already has these settings";
       return std::nullopt;
     }
+    if (spec.is_becoming_none && !pool.spec.is_becoming_none) {
+      if (auto problem = keep_keys_on_disk(pool)) return problem;
+    }
     PlanError problem = add_step(definition);
     command_.text = "pool " + spec.name + ": change " + differences;
     return problem;
+  }
+
+  /// The files of the replicas count no more when the pool is `none`.
+  PlanError keep_keys_on_disk(const cluster::Pool& pool) {
+    for (const cluster::Shard& shard : pool.shards) {
+      for (const cluster::ShardReplica& replica : shard.replicas) {
+        const cluster::Backend& primary = map_.backends.at(shard.primary.backend);
+        const cluster::Backend& other = map_.backends.at(replica.server.backend);
+        if (primary.persistence == cluster::Persistence::kUnknown ||
+            !has_files(other.persistence) || other.persistence <= primary.persistence) {
+          continue;
+        }
+        const std::string less =
+            "the primary " + primary.spec.name + " persists less than " + other.spec.name;
+        if (!request_.force) {
+          return less +
+                 ": give it the same save, appendonly and appendfsync, or run quorate pool " +
+                 "set -p " + pool.spec.name + " --consistency none --force";
+        }
+        command_.consequences.push_back(less);
+      }
+    }
+    cluster::RequestSave save = cluster::save_before_none(map_, pool);
+    if (!save.servers.empty()) command_.steps.emplace_back(cluster::Change(std::move(save)));
+    return std::nullopt;
   }
 
   PlanError set_consistency(const cluster::Pool& pool, cluster::PoolSpec& spec) {
@@ -556,15 +603,32 @@ class Planner {
   OperatorCommand command_;
 };
 
+OrMessage<OperatorCommand> plan_with_migration(
+    const OperatorRequest& request, const cluster::ClusterMap& map,
+    const std::vector<cluster::ThawSlots::Returned>& returned) {
+  auto planned = Planner(request, map, returned).plan();
+  if (!planned.ok()) return planned;
+  return with_migration(std::move(planned).value(), request, map);
+}
+
 }  // namespace
 
 base::Result<OperatorCommand, std::string> plan_operator_command(
     const OperatorRequest& request, const cluster::ClusterMap& map,
     const std::vector<cluster::ThawSlots::Returned>& returned) {
   if (auto cancellation = plan_removal_of_new_node(request, map)) return std::move(*cancellation);
-  auto planned = Planner(request, map, returned).plan();
-  if (!planned.ok()) return planned;
-  return with_migration(std::move(planned).value(), request, map);
+  auto planned = plan_with_migration(request, map, returned);
+  if (planned.ok() || request.force || request.action != "backend remove") return planned;
+  // --force overrides several checks of a removal, and only the first one has refused.
+  OperatorRequest forced = request;
+  forced.force = true;
+  const auto with_force = plan_with_migration(forced, map, returned);
+  if (!with_force.ok()) return planned;
+  std::string refusal = planned.error();
+  const char* joint = ". With --force: ";
+  for (const std::string& line : with_force.value().consequences)
+    refusal += std::exchange(joint, "; ") + line;
+  return Failure{std::move(refusal)};
 }
 
 base::Result<OperatorCommand, std::string> parse_operator_command(

@@ -98,6 +98,10 @@ PlanError add_step(OperatorCommand& command, const cluster::ClusterMap& map,
                            !std::holds_alternative<cluster::DefinePool>(change);
     return can_force ? "refused: " + refusal->text + "; --force does it anyway" : refusal->text;
   }
+  if (const auto* drain = std::get_if<cluster::DrainBackend>(&change)) {
+    const auto overridden = cluster::refusal_for(map, cluster::DrainBackend{drain->backend});
+    if (overridden) command.consequences.push_back(overridden->text);
+  }
   command.text = cluster::describe(map, change);
   command.steps.emplace_back(change);
   cluster::ClusterMap after = map;

@@ -10,6 +10,7 @@ namespace quorate::control {
 OrMessage<OperatorCommand> plan_save(const OperatorRequest& request, const cluster::ClusterMap& map,
                                      const cluster::Pool& pool) {
   cluster::RequestSave save = cluster::save_of_pool(map, pool);
+  if (request.texts.contains("optional")) save.least = cluster::Persistence::kUnknown;
   if (request.force) {
     save = {.pool = pool.serial, .skips = true};
     for (const cluster::Backend* server : cluster::pending_saves(map, pool))

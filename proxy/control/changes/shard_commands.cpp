@@ -67,6 +67,7 @@ class ShardPlanner {
     const bool stops_writes =
         are_too_few(left) || (!needs_fewer && is_needed_for_writes(shard, server));
     if (stops_writes && !request_.force) return finish(refusal_for_copies(shard));
+    if (stops_writes) tell("the shard then refuses writes (min_copies)");
     const PlanError problem = remove(shard, server);
     return finish(problem ? problem : keep_keys_on_disk(shard, server));
   }

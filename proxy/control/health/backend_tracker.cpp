@@ -158,7 +158,7 @@ std::optional<std::string> BackendCondition::reason() const {
   if (is_missing()) return failure.empty() ? std::nullopt : std::optional(failure);
   if (in_use) return std::nullopt;
   if (!refusal.empty()) return refusal;
-  if (is_refused) return "is empty, and waits because another server of its shard has keys";
+  if (is_refused) return "waits, because another server of its shard has keys";
   switch (assignment) {
     case Assignment::kEjected:
       return by_operator                       ? "ejected by an operator"

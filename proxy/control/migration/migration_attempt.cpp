@@ -47,6 +47,12 @@ bool has_migrated_keys(const cluster::Migration& migration, const cluster::Shard
   });
 }
 
+template <class Kind>
+bool begins_with(const auto& steps, Kind step) {
+  const Kind* first = steps.empty() ? nullptr : std::get_if<Kind>(&steps.front());
+  return first != nullptr && *first == step;
+}
+
 }  // namespace
 
 MigrationAttempt::MigrationAttempt(const cluster::ClusterMap& map, const cluster::Pool& pool,
@@ -147,8 +153,7 @@ MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& ma
                                                : "the cluster or a server is slow");
   }
   // Only the end of a pause does not wait for the task.
-  const Proposal* first = steps_.empty() ? nullptr : std::get_if<Proposal>(&steps_.front());
-  if (task_ && (first == nullptr || *first != Proposal::kResume)) return {};
+  if (task_ && !begins_with(steps_, Proposal::kResume)) return {};
   if (waits_until_ && now < *waits_until_) return {};
   waits_until_.reset();
   if (awaits_weak_target(map, pool)) {
@@ -157,8 +162,7 @@ MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& ma
   }
   if (next_saver() == nullptr) {
     show_save({}, {});
-    const auto* task = steps_.empty() ? nullptr : std::get_if<CopierStep>(&steps_.front());
-    if (task != nullptr && *task == CopierStep::kSave) steps_.pop_front();
+    if (begins_with(steps_, CopierStep::kSave)) steps_.pop_front();
   }
   if (steps_.empty()) {
     steps_ = {CopierStep::kAwaitReplicas, CopierStep::kCopyChanges};
@@ -268,9 +272,8 @@ std::optional<std::string> MigrationAttempt::weak_target(const cluster::ClusterM
 
 bool MigrationAttempt::awaits_weak_target(const cluster::ClusterMap& map,
                                           const cluster::Pool& pool) {
-  if (state_ != MigrationState::kCleaning || steps_.empty()) return false;
-  const auto* next = std::get_if<CopierStep>(&steps_.front());
-  if (next == nullptr || (*next != CopierStep::kSave && *next != CopierStep::kCleanUp))
+  if (state_ != MigrationState::kCleaning) return false;
+  if (!begins_with(steps_, CopierStep::kSave) && !begins_with(steps_, CopierStep::kCleanUp))
     return false;
   const bool has_waited = weak_target_.has_value();
   if (has_waited) list_savers(map);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <utility>
 
 #include "backends/redis/info.h"
@@ -25,16 +24,7 @@ constexpr base::Duration kLongestBetweenFailedSaves = std::chrono::seconds(60);
 }  // namespace
 
 cluster::Persistence configured_persistence(std::span<const std::string> replies) {
-  std::map<std::string_view, std::string> values;
-  for (size_t i = 0; i < std::size(redis::kPersistenceSettings); ++i) {
-    const wire::RespTree reply = wire::tree_of(replies[i]);
-    if (reply.elements.size() == 2) values[redis::kPersistenceSettings[i]] = reply.elements[1].text;
-  }
-  return redis::persistence_of([&values](std::string_view name) -> std::optional<std::string_view> {
-    const auto found = values.find(name);
-    if (found == values.end()) return std::nullopt;
-    return found->second;
-  });
+  return redis::persistence_of([replies](size_t i) { return wire::tree_of(replies[i]); });
 }
 
 redis::Pipeline ask_for_persistence(const redis::CommandNames& names) {
@@ -69,9 +59,7 @@ std::optional<cluster::NotePersistence::Server> PersistenceCheck::on_look(
                      info["rdb_last_bgsave_status"] == "err" &&
                      info["rdb_bgsave_in_progress"] == "0";
   if (info["rdb_last_bgsave_status"] == "ok") save_backoff_ = {};
-  // In a quorum pool, the run_id of the map may have a suffix (redis::Identity::process).
-  const std::string_view process = backend.run_id;
-  if (process.substr(0, process.find('+')) != info["run_id"] || info["loading"] == "1")
+  if (redis::run_id_of(backend.run_id) != info["run_id"] || info["loading"] == "1")
     return std::nullopt;
   if (has_log(seen)) {
     const bool is_rewriting =

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "backends/redis/info.h"
+#include "backends/redis/persistence/persistence.h"
 #include "consensus/cluster/changes/saves.h"
 
 namespace quorate::control {
@@ -23,7 +24,7 @@ std::string process_with_data(const cluster::ClusterMap& map, const cluster::Bac
     const cluster::ShardReplica* replica = shard->find_replica(server.serial);
     run_id = (replica != nullptr ? replica->server : shard->primary).run_id;
   }
-  return run_id.substr(0, run_id.find('+'));  // see redis::Identity::process
+  return std::string(redis::run_id_of(run_id));
 }
 
 }  // namespace
@@ -55,6 +56,7 @@ SaveRunner::Output SaveRunner::step(const cluster::ClusterMap& map, base::Instan
     std::vector<const cluster::Backend*> servers = pending_saves(map, map.pools.at(pool));
     // New requests for one server must not keep the others waiting.
     std::ranges::stable_sort(servers, {}, [](const auto* one) { return one->saves.finished; });
+    // One more server may begin, unless an attempt is under way and has no problem.
     bool has_turn = std::ranges::none_of(servers, [this](const cluster::Backend* one) {
       const auto found = attempts_.find(one->serial);
       return found != attempts_.end() && !found->second.is_done && found->second.problem.empty();
@@ -63,6 +65,7 @@ SaveRunner::Output SaveRunner::step(const cluster::ClusterMap& map, base::Instan
       if (!has_attempt(server->serial) && !std::exchange(has_turn, false)) continue;
       const Attempt fresh = attempt_for(map, *server);
       Attempt& attempt = attempts_.try_emplace(server->serial, fresh).first->second;
+      // The attempt is over, or its offset is that of a former primary. It is dropped below.
       if (attempt.request <= server->saves.finished || attempt.primary_term != fresh.primary_term)
         continue;
       active.insert(server->serial);

@@ -108,6 +108,13 @@ void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const clus
   }
 }
 
+/// Returns true if a server has its data id, and none refuses the scripts that hide it.
+bool hides_data_ids(const std::vector<const cluster::Backend*>& backends) {
+  const auto has_id = [](const auto* one) { return one->data_id != 0 && !one->refuses_data_id; };
+  const auto refuses = [](const auto* one) { return one->data_id == 0 && one->refuses_data_id; };
+  return std::ranges::any_of(backends, has_id) && std::ranges::none_of(backends, refuses);
+}
+
 }  // namespace
 
 const PlanBuilder::KnownBackend& PlanBuilder::backend_id(const relay::BackendPlan& backend,
@@ -223,6 +230,7 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     if (one.node.on_ring) pool.holders.insert(server);
   }
   pool.epoch = view.epoch;
+  pool.hides_data_ids = !agreed.is_released() && hides_data_ids(backends);
   if (is_in_cluster_ && agreed.spec.protocol == cluster::Protocol::kMemcached) {
     pool.fence_item =
         std::string(memcached::kFenceItemPrefix) + cluster::fence_name_of(map, agreed);

@@ -23,8 +23,8 @@ std::optional<cluster::Change> CopiedSlots::next(const cluster::ClusterMap& map,
   });
   cluster::EndMove end{.pool = pool.serial, .slots = {}};
   std::optional<cluster::RequestSave> request;
-  std::map<std::tuple<uint16_t, uint16_t, uint64_t>, cluster::SaveGate>
-      gates;  // most slots share one
+  // Most slots have the same replicas before and after their move, and so share a gate.
+  std::map<std::tuple<uint16_t, uint16_t, uint64_t>, cluster::SaveGate> gates;
   for (auto& [slot, copy] : slots_) {
     const cluster::SlotRun& run = cluster::run_of(pool, slot);
     const auto [known, is_new] = gates.try_emplace({run.replica_set, run.next, copy.save});
@@ -32,6 +32,7 @@ std::optional<cluster::Change> CopiedSlots::next(const cluster::ClusterMap& map,
     const cluster::SaveGate& gate = known->second;
     if (gate.is_open && end.slots.size() < cluster::kMaxSlotsInMove)
       end.slots.push_back({slot, copy.configuration});
+    // One request serves all gates that demand the same persistence. The others come later.
     if (!request) request = gate.request;
     copy.is_in_request = gate.request && gate.request->least == request->least;
     if (!copy.is_in_request || !is_new) continue;

@@ -56,7 +56,7 @@ cluster::Nonce marker_in(const AdmitResult& result) {
 
 /// Returns the number of keys that an empty server may have beside its fence.
 uint64_t marks_in(const AdmitResult& result) {
-  return (result.mark.origin ? 1 : 0) + (result.has_migration_fence ? 1 : 0);
+  return (result.mark.origin || result.has_data_ids ? 1 : 0) + (result.has_migration_fence ? 1 : 0);
 }
 
 /// Returns the other backend of the pool whose marker the server has, or nullptr. A mark tells that
@@ -100,6 +100,15 @@ bool is_from_before_recovery(const cluster::ClusterMap& map, const cluster::Back
                              const cluster::DataMark& mark) {
   return map.cluster_version >= 4 && map.generation > 1 && mark.origin == origin_of(map, backend) &&
          mark.fence + kLeastRaiseOfRecovery <= quorum_mark(map, backend).fence;
+}
+
+/// Returns true if the server has got its mark before a `pool recover` whose loss is not
+/// acknowledged. It was left out, and may have the missing writes.
+bool is_left_out_of_recovery(const cluster::Losses& losses, const cluster::DataMark& mark) {
+  return std::ranges::any_of(losses.records, [&](const cluster::Loss& loss) {
+    return loss.cause == cluster::LossCause::kLostQuorum && losses.is_unacknowledged(loss) &&
+           mark.fence <= loss.view;
+  });
 }
 
 }  // namespace
@@ -316,10 +325,13 @@ std::string ReplicaAdmission::refusal_of_data(const Input& input, const cluster:
   // The server would refuse admission anyway. This check lets every voter show the reason.
   if (result.marker.empty() && result.who.keys > marks && !result.is_being_emptied && !is_adopted)
     return "its database is not empty: use an empty server, or " + cluster::advice_to_flush(keys);
-  if (!seen.returned_as.empty() && is_from_before_recovery(input.map, backend, result.mark) &&
+  const bool is_old = is_from_before_recovery(input.map, backend, result.mark);
+  const cluster::Losses& losses = input.map.pools.at(backend.pool).losses;
+  if (!seen.returned_as.empty() && (is_old || is_left_out_of_recovery(losses, result.mark)) &&
       !must_keep_data(input.map, backend) && may_empty(input, backend, seen.returned_at) &&
       !readmission_of(input.map, backend, result)) {
-    return "may have the only copy of writes from before quorate member recover: " +
+    return std::string("may have the only copy of writes from before quorate ") +
+           (is_old ? "member recover: " : "pool recover: acknowledge the loss, or ") +
            cluster::advice_to_flush(keys);
   }
   const cluster::Backend* owner = owner_of_unmarked(input.map, backend, result);

@@ -71,6 +71,7 @@ struct AdmitResult {
   bool is_being_emptied = false;
   bool has_migration_fence = false;
   bool has_sequence_key = false;  ///< left from a shard
+  bool has_data_ids = false;      ///< left from a `none` pool
   cluster::DataMark mark;         ///< as it was before the action
   bool admitted = false;
 };

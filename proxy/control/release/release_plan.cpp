@@ -131,6 +131,7 @@ OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluste
                                     const config::Settings& settings) {
   if (request.error) return base::Failure{*request.error};
   ReleasePlan plan{.command = {.dry_run = request.dry_run},
+                   .cluster_id = map.cluster,
                    .rewrites = !request.skips_rewrite,
                    .force = request.force};
   const auto named = pool_named(map, request.pool);

@@ -36,6 +36,7 @@ struct ReleasedShard {
 
 struct ReleasePlan {
   OperatorCommand command{};  ///< its step begins the release; it has none if the release is over
+  cluster::Nonce cluster_id{};
   cluster::PoolSerial pool{};
   std::vector<ReleasedShard> shards{};  ///< in a pool without shards, one for each backend
   bool has_shards = false;              ///< false if the cluster has changed no setting

@@ -1,5 +1,7 @@
 #include "proxy/control/shards/forgery.h"
 
+#include <algorithm>
+
 #include "backends/redis/connection_names.h"
 #include "backends/redis/info.h"
 #include "backends/redis/server_progress.h"
@@ -104,21 +106,24 @@ OwnKeys read_own_keys(std::span<const std::string> replies) {
   };
   const std::string text = replies[kServer] + replies[kReplication] + replies[kPersistence];
   const redis::ServerProgress server = redis::read_progress(text);
-  const bool hides_mark = wire::is_error(replies[kMark]) && !has_wrong_type(kMark);
+  const redis::Info info(text);
   OwnKeys seen;
-  if (hides_mark || server.run_id.empty() || !server.is_primary) return seen;
+  if (std::ranges::any_of(replies, redis::is_transient_error)) return seen;
+  seen.hides_mark = wire::is_error(replies[kMark]) && !has_wrong_type(kMark);
+  seen.refuses_id = seen.hides_mark || server.run_id.empty() || !server.is_primary;
+  if (seen.refuses_id) return seen;
+  seen.refuses_id = info["redis_mode"] == "cluster" || info["server_mode"] == "cluster";
   if (replies.size() > kClaim) {
-    if (redis::is_transient_error(replies[kClaim])) return seen;
     const wire::RespTree setting = wire::tree_of(replies[kClaim]);
     if (setting.elements.size() == 2) seen.claim = cluster::parse_claim(setting.elements[1].text);
   }
   // A server that has copied other data shows that stream as its former one.
   seen.data = redis::sanitized(server.run_id + ' ' + server.former_stream);
-  seen.mark = redis::mark_in(replies[kMark]);
+  if (!has_wrong_type(kMark)) seen.value = wire::tree_of(replies[kMark]).text;
+  seen.mark = cluster::parse_mark(seen.value);
   const wire::RespTree score = wire::tree_of(replies[kFence]);
   if (score.is_text()) seen.fence = redis::sanitized(score.text);
   seen.has_wrong_type = has_wrong_type(kFence);
-  const redis::Info info(text);
   seen.has_just_started_empty = info["rdb_last_load_keys_loaded"] == "0" &&
                                 info["aof_enabled"] == "0" && server.former_stream.empty() &&
                                 info.number("uptime_in_seconds") < kJustStartedSeconds;
@@ -131,6 +136,7 @@ bool is_newly_unmarked(const cluster::ClusterMap& map, const cluster::Backend& b
   const bool has_restarted_empty = seen.has_just_started_empty && !backend.unmarked_data.empty();
   return !seen.data.empty() && seen.data != backend.unmarked_data &&
          writes_no_marks(map, backend) &&
+         !mark_check_of(map, backend).refusal_for_data_id(seen.value) &&
          (has_restarted_empty || has_own_mark(map, backend, seen) ||
           !has_foreign_mark(map, backend, seen));
 }

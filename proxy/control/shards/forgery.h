@@ -1,7 +1,7 @@
 // The forgeries that the failover of shards does not repair. Either would keep all workers from a
 // Redis server:
 //
-//   a foreign mark in a pool that writes no marks   is deleted, if it has appeared in data that had
+//   a foreign mark in a pool without replicas       is deleted, if it has appeared in data that had
 //                                                   none, and its cluster has not claimed the
 //                                                   server
 //   a fence above Pool::migration_fence             is set back, unless a newer generation of the
@@ -31,6 +31,10 @@ struct OwnKeys {
   bool has_wrong_type = false;  ///< the key of the fences is no sorted set
   bool has_just_started_empty = false;
   std::optional<cluster::Claim> claim{};  ///< nullopt if it was not asked for, or is not shown
+  std::string value{};                    ///< of the mark's key, whether it is a mark or not
+  bool hides_mark = false;                ///< the server refuses to read that key
+  bool refuses_id =
+      false;  ///< it hides the mark or its run_id, is a replica, or in a Redis Cluster
 };
 
 /// Returns the commands of a look. Reading the claim needs more rights.

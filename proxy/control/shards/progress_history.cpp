@@ -1,9 +1,11 @@
 #include "proxy/control/shards/progress_history.h"
 
 #include <algorithm>
+#include <cmath>
 #include <set>
 #include <utility>
 
+#include "backends/redis/persistence/persistence.h"
 #include "consensus/base/fields.h"
 
 namespace quorate::control {
@@ -14,12 +16,15 @@ using HistorySample = ProgressHistory::Sample;
 using ServerProcess = ProgressHistory::ServerProcess;
 
 constexpr uint64_t kHistoryStepMs = 1000;
+/// A server of a quorum pool has a mark and a fence, and a meta beside each key.
+constexpr uint64_t kOwnKeysOfReplica = 2;
 
 struct HistoryFile {
   static constexpr uint16_t kVersion = 1;
 
   uint16_t version = kVersion;
   std::vector<ProgressHistory::Server> servers{};
+  std::vector<ProgressHistory::KeyCount> key_counts{};
 };
 
 struct HistoryFormat {
@@ -31,7 +36,12 @@ struct HistoryFormat {
   static void fields(auto& io, base::Is<ProgressHistory::Server> auto& m) {
     io(m.backend, m.processes);
   }
-  static void fields(auto& io, base::Is<HistoryFile> auto& m) { io(m.version, m.servers); }
+  static void fields(auto& io, base::Is<ProgressHistory::KeyCount> auto& m) {
+    io(m.pool, m.ms, m.keys);
+  }
+  static void fields(auto& io, base::Is<HistoryFile> auto& m) {
+    io(m.version, m.servers, m.key_counts);
+  }
 };
 
 /// Returns how long a write may stay in the append-only file without a sync. Linux writes a page
@@ -83,11 +93,12 @@ ProgressHistory ProgressHistory::decode(std::string_view bytes) {
   ProgressHistory history;
   if (!file || file.value().version != HistoryFile::kVersion) return history;
   for (const Server& server : file.value().servers) history.servers_[server.backend] = server;
+  history.key_counts_ = file.value().key_counts;
   return history;
 }
 
 std::string ProgressHistory::encode() const {
-  HistoryFile file;
+  HistoryFile file{.key_counts = key_counts_};
   for (const auto& [backend, server] : servers_) file.servers.push_back(server);
   return base::encode_fields<HistoryFormat>(file);
 }
@@ -154,9 +165,74 @@ const ServerProcess* ProgressHistory::find(const cluster::ShardServer& server) c
   if (found == servers_.end()) return nullptr;
   const std::vector<ServerProcess>& processes = found->second.processes;
   // A process comes twice if another one has had its address meanwhile.
-  const auto process = std::ranges::find(processes.rbegin(), processes.rend(), server.run_id,
-                                         &ServerProcess::run_id);
+  const auto process = std::ranges::find(processes.rbegin(), processes.rend(),
+                                         redis::run_id_of(server.run_id), &ServerProcess::run_id);
   return process != processes.rend() ? &*process : nullptr;
+}
+
+/// Each slot counts by its fullest replica, whose keys are taken to be spread evenly over its
+/// slots. In a byzantine pool that one may lie, so the next one counts. Returns nullopt unless a
+/// majority of each slot was seen, or after a recovery all that are left.
+std::optional<ProgressHistory::KeyCount> ProgressHistory::count_keys(const cluster::ClusterMap& map,
+                                                                     const cluster::Pool& pool,
+                                                                     bool is_recovered) const {
+  std::map<cluster::BackendSerial, double> slots;
+  for (const cluster::SlotRun& run : pool.slots) {
+    for (const auto& place : pool.replica_sets[run.replica_set].all())
+      slots[place.backend] += run.count;
+  }
+  KeyCount count{.pool = pool.serial};
+  double keys = 0;
+  for (const cluster::SlotRun& run : pool.slots) {
+    const cluster::SlotReplicas& replica_set = pool.replica_sets[run.replica_set];
+    std::vector<double> sizes;
+    for (const auto& place : replica_set.all()) {
+      if (place.backend == cluster::BackendSerial{}) continue;
+      const cluster::Backend& server = map.backends.at(place.backend);
+      if (server.state == cluster::BackendState::kEjected || server.is_faulty()) continue;
+      const ServerProcess* process = find({server.serial, server.run_id});
+      if (process == nullptr || process->keys == 0) {
+        if (is_recovered) return std::nullopt;
+        continue;
+      }
+      count.ms = std::max(count.ms, process->seen_ms);
+      const uint64_t with_metas = std::max(process->keys, kOwnKeysOfReplica) - kOwnKeysOfReplica;
+      sizes.push_back(static_cast<double>(with_metas) / 2 / slots[place.backend]);
+    }
+    if (!is_recovered && 2 * sizes.size() <= replica_set.count) return std::nullopt;
+    std::ranges::sort(sizes);
+    if (!trusts_servers(pool.spec.consistency) && sizes.size() > 1) sizes.pop_back();
+    if (!sizes.empty()) keys += sizes.back() * run.count;
+  }
+  // A server can claim any number.
+  count.keys = static_cast<uint64_t>(std::llround(std::min(keys, 1e15)));
+  return count;
+}
+
+void ProgressHistory::count_quorum_pools(const cluster::ClusterMap& map) {
+  std::erase_if(key_counts_, [&](const KeyCount& one) {
+    return number(one.pool) < map.next_pool && !map.pools.contains(one.pool);
+  });
+  const auto is_undated = [](const cluster::Loss& one) { return one.findings.unix_seconds == 0; };
+  for (const auto& [serial, pool] : map.pools) {
+    if (!pool.spec.is_quorum() || std::ranges::any_of(pool.losses.records, is_undated)) continue;
+    const std::optional<KeyCount> count = count_keys(map, pool, /*is_recovered=*/false);
+    if (!count) continue;
+    std::erase_if(key_counts_, [&](const KeyCount& one) { return one.pool == count->pool; });
+    key_counts_.push_back(*count);
+  }
+}
+
+bool ProgressHistory::note_keys_of_quorum(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                                          cluster::LossBounds& bounds) const {
+  const std::optional<KeyCount> after = count_keys(map, pool, /*is_recovered=*/true);
+  if (!after) return false;
+  bounds.keys_after = after->keys;
+  const auto before = std::ranges::find(key_counts_, pool.serial, &KeyCount::pool);
+  if (before == key_counts_.end()) return true;
+  bounds.keys_before = before->keys;
+  bounds.counted_at = before->ms / 1000;
+  return true;
 }
 
 uint64_t ProgressHistory::end_of(const cluster::ShardServer& server) const {

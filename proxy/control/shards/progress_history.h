@@ -1,6 +1,6 @@
-// ProgressHistory: a coarse history of the Redis servers of shards, by the calendar. It gives the
-// bounds of a loss. A voter keeps it in a file (io/progress_watch.h), so that the bounds are known
-// after a power failure. No failover decision depends on it.
+// ProgressHistory: a coarse history of Redis servers, by the calendar. It gives the bounds of a
+// loss. A voter keeps it in a file (io/progress_watch.h), so that the bounds are known after a
+// power failure. No failover decision depends on it.
 //
 // Bounds: a server has its two newest processes and those that the map names. A process has
 // kMaxSamples samples; older ones lie further apart. Times are ms since the Unix epoch. Pure.
@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,6 +46,13 @@ class ProgressHistory {
     std::vector<ServerProcess> processes{};  ///< the oldest first
   };
 
+  /// An estimate for a quorum pool. A deleted key counts half while its tombstone is kept.
+  struct KeyCount {
+    cluster::PoolSerial pool{};
+    uint64_t ms = 0;
+    uint64_t keys = 0;
+  };
+
   /// Returns an empty history if `bytes` is not a result of encode().
   static ProgressHistory decode(std::string_view bytes);
   std::string encode() const;
@@ -55,6 +63,14 @@ class ProgressHistory {
            const redis::ServerProgress& progress, uint64_t asked_ms, uint64_t now_ms);
   /// Forgets what no loss can need. `map` may be older than the history.
   void keep_only(const cluster::ClusterMap& map);
+
+  /// Counts the keys of each quorum pool whose slots all have a majority. Any other pool keeps its
+  /// last count, and so does one with a loss that has no bounds yet.
+  void count_quorum_pools(const cluster::ClusterMap& map);
+  /// Sets the keys before and after the recovery of a quorum pool. Returns false while a replica
+  /// has not been seen since its restart.
+  bool note_keys_of_quorum(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                           cluster::LossBounds& bounds) const;
 
   /// Sets the bounds of a loss whose new primary has answered with `successor`, and has
   /// `successor_keys` keys. `own_keys` of each server's keys belong to quorate. Missing keys also
@@ -67,10 +83,13 @@ class ProgressHistory {
 
  private:
   const ServerProcess* find(const cluster::ShardServer& server) const;
+  std::optional<KeyCount> count_keys(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                                     bool is_recovered) const;
   uint64_t stored_until(const cluster::Loss& loss, const ServerProcess& former,
                         const std::string& successor_run_id) const;
 
   std::map<cluster::BackendSerial, Server> servers_;
+  std::vector<KeyCount> key_counts_;
 };
 
 }  // namespace quorate::control

@@ -157,12 +157,12 @@ void ProgressTable::estimate_keys(const cluster::ShardServer& former, uint64_t s
   findings.bytes = rounded(real(track->newest.data_bytes) * real(had - has) / real(had));
 }
 
-std::optional<std::string> refusal_to_stop_writes(const cluster::Loss& loss,
-                                                  const redis::ServerProgress& seen,
-                                                  const std::optional<cluster::DataMark>& mark) {
+std::optional<std::string> refusal_to_read_back(const cluster::Loss& loss,
+                                                const redis::ServerProgress& seen,
+                                                const std::optional<cluster::DataMark>& mark) {
   if (seen.run_id != loss.former.run_id) return "the former primary has restarted";
   const bool has_later_view =
-      mark && mark->view >= loss.view && !mutated(ControlMutation::kStopWritesOfNewPrimary);
+      mark && mark->view >= loss.view && !mutated(ControlMutation::kReadBackNewPrimary);
   if (!seen.is_primary || has_later_view) return "the former primary has been given other data";
   return std::nullopt;
 }

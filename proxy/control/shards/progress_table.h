@@ -18,11 +18,10 @@
 
 namespace quorate::control {
 
-/// Returns why the server is not the former primary of `loss` with its data, or nullopt. Only that
-/// server may be made to refuse all writes.
-std::optional<std::string> refusal_to_stop_writes(const cluster::Loss& loss,
-                                                  const redis::ServerProgress& seen,
-                                                  const std::optional<cluster::DataMark>& mark);
+/// Returns why the server is not the former primary of `loss` with its data, or nullopt.
+std::optional<std::string> refusal_to_read_back(const cluster::Loss& loss,
+                                                const redis::ServerProgress& seen,
+                                                const std::optional<cluster::DataMark>& mark);
 
 class ProgressTable {
  public:

@@ -29,6 +29,18 @@ std::string copies_warning(const cluster::ClusterMap& map, const Failing& failin
              : "has only one copy, on the replica that is promoted in place of " + primary;
 }
 
+std::vector<std::string> note_on_data_ids(const cluster::ClusterMap& map,
+                                          const cluster::Pool& pool) {
+  std::vector<const cluster::Backend*> servers = map.backends_in(pool.serial);
+  std::erase_if(servers, [](const cluster::Backend* one) { return !one->refuses_data_id; });
+  if (servers.empty() || pool.is_released()) return {};
+  return {fmt::format(
+      "pool {} may not notice servers that swap their addresses: it cannot write the key {} (by "
+      "EVAL) at {}{}",
+      pool.spec.name, cluster::kViewKey, servers.front()->spec.address,
+      servers.size() > 1 ? fmt::format(" and {} more", servers.size() - 1) : "")};
+}
+
 }  // namespace
 
 uint32_t copies_of(const cluster::ClusterMap& map, const Failing& failing,
@@ -103,7 +115,7 @@ std::string note_on_min_replicas(uint32_t replicas, bool waits, size_t servers) 
 
 std::vector<std::string> notes_on_copies(const cluster::ClusterMap& map,
                                          const cluster::Pool& pool) {
-  if (!has_shard_replicas(pool.spec.consistency)) return {};
+  if (!has_shard_replicas(pool.spec.consistency)) return note_on_data_ids(map, pool);
   const bool waits = pool.spec.consistency == cluster::Consistency::kAll;
   const std::string& name = pool.spec.name;
   std::vector<std::string> lines;

@@ -73,6 +73,7 @@ admin::FailoverReply failover_reply(const cluster::Pool& pool, const cluster::Lo
 
 void ShardPages::describe(const cluster::Pool& pool, admin::PoolReply& reply) const {
   reply.ring_changes = pool.ring_changes;
+  reply.notes = control::notes_on_copies(map, pool);
   if (pool.shards.empty() && pool.losses.count == 0) return;
   for (const cluster::Shard& shard : pool.shards) {
     reply.shards.push_back(shard_reply(*this, pool, shard));
@@ -89,12 +90,14 @@ void ShardPages::describe(const cluster::Pool& pool, admin::PoolReply& reply) co
   }
   reply.failovers = std::move(failovers);
   reply.warnings = control::shard_warnings(map, failing, pool, unix_seconds);
-  reply.notes = control::notes_on_copies(map, pool);
 }
 
 void ShardPages::describe(const cluster::Backend& backend, admin::BackendReply& reply) const {
   const cluster::Shard* shard = shard_of(map, backend);
-  if (shard == nullptr) return;
+  if (shard == nullptr) {
+    if (backend.data_id != 0) reply.refusal = backend.join_refusal.text;
+    return;
+  }
   reply.shard = cluster::shown_shard_name(shard->name);
   reply.role.name = control::role_in(*shard, backend.serial);
   if (const auto lag = progress.lag_of(*shard, backend.serial)) {

@@ -98,9 +98,14 @@ struct ReadySince {
 struct Stages {
   std::string encoded;
 };
+/// Comes before the Offer, from cluster version 4 on: see control::databases_of().
+struct Databases {
+  std::string text;
+};
 
-using Message = std::variant<Hello, Socket, ErrorOutput, Offer, Subscribed, Waiting, Ready, Script,
-                             Commit, Serving, session::MovedClient, Received, ReadySince, Stages>;
+using Message =
+    std::variant<Hello, Socket, ErrorOutput, Offer, Subscribed, Waiting, Ready, Script, Commit,
+                 Serving, session::MovedClient, Received, ReadySince, Stages, Databases>;
 
 std::string encode(const Message& message);
 base::Result<Message, base::DecodeError> decode(std::string_view bytes);

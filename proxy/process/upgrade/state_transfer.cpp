@@ -7,6 +7,7 @@
 
 #include "consensus/cluster/cluster_codec.h"
 #include "proxy/control/apply/drift.h"
+#include "proxy/control/apply/reload_lines.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/member/cluster_member.h"
 
@@ -63,7 +64,7 @@ cluster::DefinePool seed_with_names(const config::PoolSettings& pool) {
 
 // ---- The old process.
 
-void StateTransfer::fill_in(upgrade::Offer& offer) {
+void StateTransfer::send_offer(upgrade::Offer offer, upgrade::Channel& channel) {
   for (const auto& [subject, line] : blockers_in(pages_.check_readiness(/*is_starting=*/true)))
     offer.unready.push_back(subject);
   for (const auto& pool : topology_.plan().pools) {
@@ -84,6 +85,9 @@ void StateTransfer::fill_in(upgrade::Offer& offer) {
       offer.dns_seeds.push_back(cluster::encode(cluster::Change(seed_with_names(pool))));
     }
   }
+  if (topology_.map().cluster_version >= 4)
+    channel.send(upgrade::Databases{control::databases_of(settings_)});
+  channel.send(offer);
 }
 
 void StateTransfer::send_commit(upgrade::Channel& channel) {

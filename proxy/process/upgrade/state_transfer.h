@@ -34,7 +34,7 @@ class StateTransfer : StateTransferDependencies {
       : StateTransferDependencies(dependencies) {}
 
   // The old process.
-  void fill_in(upgrade::Offer& offer);
+  void send_offer(upgrade::Offer offer, upgrade::Channel& channel);
   /// Sends all scripts, and then the Commit.
   void send_commit(upgrade::Channel& channel);
   /// Sends the scripts that clients have loaded since then, so that EVALSHA goes on there.

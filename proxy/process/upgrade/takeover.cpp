@@ -81,6 +81,8 @@ void Takeover::on_greeting_answered(upgrade::Message& message, common::Descripto
     has_offer_ = true;
   } else if (const auto* ready = std::get_if<upgrade::ReadySince>(&message)) {
     ready_since_ms_ = ready->time_ms;
+  } else if (auto* databases = std::get_if<upgrade::Databases>(&message)) {
+    databases_ = std::move(databases->text);
   } else if (!descriptor.is_open()) {
     refuse("a descriptor did not arrive");
   } else if (auto* socket = std::get_if<upgrade::Socket>(&message)) {

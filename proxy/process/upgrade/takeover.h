@@ -62,6 +62,8 @@ class Takeover final : public control::Component, upgrade::Channel::Listener, Ta
   const upgrade::Offer& offer() const { return offer_; }
   /// Returns the time of the message ReadySince, or 0.
   uint64_t ready_since_ms() const { return ready_since_ms_; }
+  /// Returns the text of the message Databases, if one has come.
+  const std::optional<std::string>& databases() const { return databases_; }
   /// Returns true between the offer and the commit. The old process still owns everything.
   bool is_taking_over() const { return stage_ != Stage::kNone && stage_ != Stage::kServing; }
   /// Returns true while clients may still come from the old process.
@@ -87,6 +89,7 @@ class Takeover final : public control::Component, upgrade::Channel::Listener, Ta
   common::Descriptor error_output_;
   upgrade::Offer offer_;
   uint64_t ready_since_ms_ = 0;
+  std::optional<std::string> databases_;
   bool has_offer_ = false;
   std::vector<std::string> warnings_;
   std::string blocker_;  ///< as last told to the old process

@@ -105,8 +105,7 @@ std::optional<std::string> Upgrader::send_offer() {
   upgrade::Offer offer{.admin_port = admin_port_.port(),
                        .token = admin_port_.token(),
                        .has_log = membership_.handover().has_log()};
-  state_.fill_in(offer);
-  channel_.send(offer);
+  state_.send_offer(std::move(offer), channel_);
   return std::nullopt;
 }
 

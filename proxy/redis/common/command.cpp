@@ -46,6 +46,44 @@ JoinKind join_kind(wire::ReplyJoin how) {
   return JoinKind::kFirst;
 }
 
+bool has_changed_key(wire::RedisCommand id, std::string_view reply) {
+  using enum wire::RedisCommand;
+  switch (id) {
+    case kSet:
+    case kMset:
+    case kSetex:
+    case kPsetex:
+    case kHmset:
+    case kLset: return reply.starts_with('+');
+    case kAppend:
+    case kDecr:
+    case kDecrby:
+    case kHincrby:
+    case kHset:
+    case kIncr:
+    case kIncrby:
+    case kLpush:
+    case kRpush: return reply.starts_with(':');
+    case kDel:
+    case kExpire:
+    case kExpireat:
+    case kHdel:
+    case kHsetnx:
+    case kLrem:
+    case kMsetnx:
+    case kPersist:
+    case kPexpire:
+    case kPexpireat:
+    case kSadd:
+    case kSetnx:
+    case kSrem:
+    case kUnlink:
+    case kZadd:
+    case kZrem: return reply.starts_with(':') && reply != ":0\r\n";
+    default: return false;
+  }
+}
+
 bool frame_again(std::string_view request, wire::Request& framed) {
   const wire::RequestLimits limits{.count = limits::kMultibulkCount,
                                    .bulk = static_cast<int64_t>(limits::kBulkBytes)};

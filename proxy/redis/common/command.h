@@ -105,6 +105,9 @@ std::string_view key_pattern_of(wire::RedisCommand id, Arguments arguments);
 /// Returns the kind of join that combines replies as `how` demands.
 JoinKind join_kind(wire::ReplyJoin how);
 
+/// Returns true if the reply proves that the command has changed its key.
+bool has_changed_key(wire::RedisCommand id, std::string_view reply);
+
 /// Returns false if `request` is not a whole command. Frames a request that was accepted before.
 bool frame_again(std::string_view request, wire::Request& framed);
 /// Frames the first command of `request`. Returns nullptr if the built-in table lacks that command.

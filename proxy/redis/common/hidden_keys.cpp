@@ -46,6 +46,11 @@ struct HidingScripts {
                  : "local reply=redis.pcall(unpack(ARGV)) ") +
       "if view and not reply.err then redis.call('SET','~q:view',view) "
       "if type(seq)=='string' then redis.call('SET','~q:seq',seq) end end return reply";
+  /// SWAPDB would take the mark into another database.
+  std::string swap =
+      "redis.call('SELECT',0) local mark=redis.call('GET','~q:view') redis.call('DEL','~q:view') "
+      "local reply=(function() " +
+      flush + " end)() if mark then redis.call('SET','~q:view',mark) end return reply";
   std::string count =
       "return redis.call('DBSIZE')-redis.call('EXISTS'" + for_single_keys(has_fence, ",") + ")";
   std::string draw =
@@ -92,7 +97,7 @@ bool may_match_single_key(std::string_view pattern) {
 std::string_view script_for(const PoolPlan& pool, RedisCommand id, Arguments arguments) {
   const HidingScripts& scripts = hiding_scripts(pool.migration.has_fence_key());
   switch (id) {
-    case RedisCommand::kSwapdb:  // a pool with shards refuses it
+    case RedisCommand::kSwapdb: return scripts.swap;  // a pool with shards refuses it
     case RedisCommand::kFlushall:
     case RedisCommand::kFlushdb: return scripts.flush;
     case RedisCommand::kDbsize: return scripts.count;
@@ -112,6 +117,7 @@ bool take_visible_keys(const PoolPlan& pool, cluster::BackendId node, std::strin
   if (!cursor.read(element) || !element.is_array()) return false;
   while (!cursor.at_end()) {
     if (!cursor.read(element) || !element.is_bulk()) return false;
+    if (pool.is_clustered && element.text == cluster::kViewKey) continue;
     if (!relay::has_hidden_prefix(element.text) && !pool.is_copy(element.text, node))
       keys.push_back(element.text);
   }
@@ -173,7 +179,8 @@ bool append_hiding_script(Core& relay, const Command& command, Arguments argumen
 bool is_hiding_script(std::string_view script) {
   return std::ranges::any_of(std::array{false, true}, [script](bool has_fence) {
     const HidingScripts& own = hiding_scripts(has_fence);
-    return script == own.flush || script == own.count || script == own.draw || script == own.list;
+    return script == own.flush || script == own.swap || script == own.count || script == own.draw ||
+           script == own.list;
   });
 }
 

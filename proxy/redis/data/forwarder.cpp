@@ -5,6 +5,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/script_probes.h"
+#include "proxy/redis/pushes/invalidation_queue.h"
 
 namespace quorate::redis {
 
@@ -53,9 +54,12 @@ DispatchResult Forwarder::send_on(const Command& command, link::Backend& backend
   if (is_script && !follows_caching(session))
     probe_before_script(relay_, *link, spec, command.arguments);
   if (call) gate_.note_next(*link, {&*call, 1});
+  const bool sees_reply = is_script
+                              ? is_evalsha(spec.id)
+                              : InvalidationQueue::hides_own_writes(session) && may_write(spec);
   relay_.requests.forward(session, *link, command.raw.data(), command.raw.size(),
                           {.is_write = may_write(spec),
-                           .shape = is_evalsha(spec.id) ? relay::kRepeat : relay::kAsIs,
+                           .shape = sees_reply ? relay::kRepeat : relay::kAsIs,
                            .detail = session.database,
                            .runs_script = is_script,
                            .wrong_types = form.wrong_types});

@@ -16,6 +16,13 @@ namespace {
 constexpr int kPlaceBits = 43;
 constexpr uint64_t kPlaces = uint64_t{1} << kPlaceBits;
 
+/// Returns true if the proxy must remove keys from the servers' replies. A pool that hides no data
+/// ids by scripts may still meet some: at a replica, or from before its scripts were forbidden.
+bool filters_scans(const Core& relay, const PoolPlan& pool) {
+  return hides_prefixes(relay, pool) ||
+         (pool.is_clustered && pool.shards.empty() && !pool.hides_data_ids);
+}
+
 /// Returns the pool's first backend that owns keys and has a number of at least `number`.
 std::optional<cluster::BackendId> backend_from(const PoolPlan& pool, uint64_t number) {
   if (number > UINT32_MAX) return std::nullopt;
@@ -80,7 +87,7 @@ DispatchResult Scans::send(const Command& command) {
   const auto cursor = base::parse_integer<uint64_t>(arguments[1]);
   if (plan.nodes.size() == 1 && !may_be_replaced) {
     link::Backend& only = relay_.backends.any(pool, session);
-    if (!cursor || !hides_prefixes(relay_, plan)) return forwarder_.send(command, only);
+    if (!cursor || !filters_scans(relay_, plan)) return forwarder_.send(command, only);
     return send_part(command, only, *cursor, kKeepsCursor);
   }
   if (!cursor) return replies_.refuse(session, "ERR invalid cursor");
@@ -165,7 +172,7 @@ void Scans::render(const Join& join, std::string& out) {
   wire::append_bulk(out, std::to_string(cursor));
   const std::string_view keys = reply.substr(end + 2);
   const PoolPlan& asked = *join.plan->pools[plan.id];
-  const bool hides_keys = hides_prefixes(relay_, plan) || asked.migration.state;
+  const bool hides_keys = filters_scans(relay_, plan) || asked.migration.state;
   if (!hides_keys || !append_visible_keys(asked, node, keys, out)) out.append(keys);
 }
 

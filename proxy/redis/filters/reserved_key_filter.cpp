@@ -43,7 +43,7 @@ DispatchResult ReservedKeyFilter::run(const Command& command, const Next& next) 
   if (session.is_canary || session.is_quorum()) return next(command);
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   for (const relay::ReservedKey& row : relay::kReservedKeys) {
-    if (row.is_used_in(pool) && names_key_with(command, row.refused_prefix)) {
+    if (row.refuses_in(pool) && names_key_with(command, row.refused_prefix)) {
       return replies_.refuse_and_abort(session, row.error);
     }
   }

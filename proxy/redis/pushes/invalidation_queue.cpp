@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
+#include "proxy/redis/common/command.h"
 #include "proxy/redis/common/tracking_link.h"
 
 namespace quorate::redis {
@@ -57,6 +59,17 @@ void InvalidationQueue::add_read(TrackedKeys::Read read, std::string_view key) {
   if (Session* session = relay_.clients.find_live(read.session)) add_key(*session, read.slot, key);
 }
 
+void InvalidationQueue::note_write(Session& session, link::Link& link, std::string_view reply) {
+  std::string room;
+  wire::Request framed;
+  const wire::CommandSpec* spec = frame_first(link.front_request(relay_.chunks, room), framed);
+  if (spec == nullptr || !has_changed_key(spec->id, reply)) return;
+  const wire::KeyWalk keys(*spec, framed.arguments);
+  if (keys.size() != 1) return;
+  session.tracking->own_change = {link.pendings().front().slot,
+                                  wire::encode_command({framed.arguments[keys.front()]})};
+}
+
 bool InvalidationQueue::after_event() {
   std::erase_if(waiting_, [this](base::SlabId id) {
     Session* session = relay_.clients.find(id);
@@ -75,6 +88,10 @@ bool InvalidationQueue::after_event() {
 }
 
 void InvalidationQueue::send(Session& session, std::string_view keys) {
+  // A later command may have read the key again.
+  Tracking::Invalidation& own = session.tracking->own_change;
+  if (!keys.empty() && keys == own.keys && session.slots.next() == own.behind + 1)
+    return own.keys.clear();
   const session::TrackingOptions& options = session.tracking->options;
   if (options.redirect == 0) {
     if (session.flavor != Flavor::kResp3) return;  // RESP2 has no pushes; Redis sends none either

@@ -8,6 +8,10 @@
 //
 // The REDIRECT target may be a client of any worker (relay/shared/remote_invalidation.h). As with a
 // Redis server, the target may get an invalidation before the tracking client gets its reply.
+//
+// NOLOOP reaches the servers only with BCAST. Otherwise a server would also hide the keys that it
+// evicts from a full tracking table during a command of that client, and never report them again.
+// This queue drops the invalidation of a key that the client's very last command has changed.
 #pragma once
 
 #include <optional>
@@ -35,6 +39,14 @@ class InvalidationQueue final : public Receiver {
   void add_all(Session& session);
   /// Like add_key(), for a session that may be gone.
   void add_read(TrackedKeys::Read read, std::string_view key);
+
+  /// Returns true if note_write() must see the replies to the session's writes.
+  static bool hides_own_writes(const Session& session) {
+    return session.tracking != nullptr && session.tracking->options.skips_own &&
+           !session.tracking->options.broadcasts;
+  }
+  /// Takes the reply to the link's oldest request. REQUIRES: hides_own_writes(session).
+  void note_write(Session& session, link::Link& link, std::string_view reply);
 
   /// Takes an invalidation from another worker.
   void on_remote(const relay::RemoteInvalidation& remote);

@@ -188,7 +188,7 @@ void Invalidations::ask_to_track(Session& session, Source& source, Connection& c
   }
   if (options.opts_in) words.push_back("OPTIN");
   if (options.opts_out) words.push_back("OPTOUT");
-  if (options.skips_own) words.push_back("NOLOOP");
+  if (options.skips_own && options.broadcasts) words.push_back("NOLOOP");
   bytes_.clear();
   wire::append_command(bytes_, words);
   ask(session, *connection.link, bytes_, is_resp2 ? kTrackResp2 : kTrackResp3);

@@ -35,6 +35,7 @@ constexpr std::string_view kOwnWords[] = {
     "\"DEL\" \"~q:none\"",
     "\"SETRANGE\" \"~q:probe\"",
     "\"EXISTS\" \"~q:probe\"",
+    "\"eVAL\" \"redis.call('SELECT',0) local key='~q:view' ",  // control/shards/data_id.cpp
 };
 
 bool is_proxy_request(std::string_view line) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "proxy/redis/common/command.h"
 #include "proxy/redis/pushes/replica_broadcasts.h"
 
 namespace quorate::redis {
@@ -45,45 +46,6 @@ std::optional<std::string_view> value_set_by(const QuorumCommand& command) {
   const bool has_time =
       command.id() == RedisCommand::kSetex || command.id() == RedisCommand::kPsetex;
   return has_time ? std::optional(command.arguments()[3]) : std::nullopt;
-}
-
-/// Returns true if the reply proves that the command has changed its key.
-bool has_changed_key(RedisCommand id, std::string_view reply) {
-  using enum RedisCommand;
-  switch (id) {
-    case kSet:
-    case kMset:
-    case kSetex:
-    case kPsetex:
-    case kHmset:
-    case kLset: return reply.starts_with('+');
-    case kAppend:
-    case kDecr:
-    case kDecrby:
-    case kHincrby:
-    case kHset:
-    case kIncr:
-    case kIncrby:
-    case kLpush:
-    case kRpush: return reply.starts_with(':');
-    case kDel:
-    case kExpire:
-    case kExpireat:
-    case kHdel:
-    case kHsetnx:
-    case kLrem:
-    case kMsetnx:
-    case kPersist:
-    case kPexpire:
-    case kPexpireat:
-    case kSadd:
-    case kSetnx:
-    case kSrem:
-    case kUnlink:
-    case kZadd:
-    case kZrem: return reply.starts_with(':') && reply != ":0\r\n";
-    default: return false;
-  }
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "backends/redis/connection_names.h"
 #include "backends/redis/handshake.h"
 #include "backends/redis/shard_poll.h"
+#include "backends/wire/resp_tree.h"
 #include "consensus/base/text.h"
 
 namespace quorate::relay {
@@ -73,6 +74,10 @@ GreetingVerdict Handshakes::judge_mark(Backend& backend, const Link& link, std::
   if (redis::is_transient_error(reply) ||
       (check.needs_mark && reply.starts_with('-') && !reply.starts_with("-WRONGTYPE"))) {
     return {.refusal = std::string(reply.substr(1, reply.find('\r') - 1))};
+  }
+  if (check.data_id != 0) {
+    if (auto refusal = check.refusal_for_data_id(wire::tree_of(reply).text))
+      return {.refusal = *std::move(refusal)};
   }
   auto verdict =
       check.judge(link.speaks_resp() ? redis::mark_in(reply)

@@ -110,9 +110,7 @@ void HeldRequests::hold_unexecuted(Backend& backend, const Pending& pending, bas
 
 void HeldRequests::hold_unapplied(Backend& backend, Pending pending, base::ByteChain bytes) {
   pending.opcode = 0;  // each failover has its own wait limit
-  const size_t count = queue_.size();
   hold_unexecuted(backend, pending, std::move(bytes));
-  if (queue_.size() > count) queue_.back().needs_client = pending.is_write;
 }
 
 void HeldRequests::dispatch_again(Session& session, const Pending& pending,
@@ -211,7 +209,7 @@ void HeldRequests::retry(bool all) {
     waiting.pop_front();
     Session* session = joins_.session_of(held.pending);
     // A client that has timed out may repeat the write on a new connection.
-    if (session != nullptr && held.needs_client && session->has_left)
+    if (session != nullptr && held.pending.missing_from != 0 && session->has_left)
       clients_.end_unanswered(*std::exchange(session, nullptr));
     if (session == nullptr) {
       give_up(held);
@@ -226,6 +224,10 @@ void HeldRequests::retry(bool all) {
       continue;
     }
     --session->deferred;
+    if (may_be_applied(held)) {
+      give_up(held);
+      continue;
+    }
     const size_t count = queue_.size();
     if (!awaits_primary(*session, held, askers) && retry_now(*session, held)) {
       // The parts of a request that was split again take its place.
@@ -239,6 +241,11 @@ void HeldRequests::retry(bool all) {
     held.retry_at = turn_.now() + kPause;
     hold(*session, std::move(held));
   }
+}
+
+bool HeldRequests::may_be_applied(const HeldRequest& held) const {
+  const uint8_t history = held.pending.missing_from;
+  return history != 0 && history != primaries_.primary_of(backends_[held.backend]).history;
 }
 
 bool HeldRequests::awaits_primary(const Session& session, const HeldRequest& held, Askers& askers) {
@@ -334,14 +341,19 @@ void HeldRequests::give_up(HeldRequest& held) {
   const Pending& pending = held.pending;
   if (Session* client = joins_.session_of(pending))
     output_.tracer().on_request(*client, *joins_.slot_of(pending), held.backend, pending.arrival);
-  if (!held.is_lost) return answer(pending, held.answer);
+  const bool is_unknown = may_be_applied(held);
+  if (!held.is_lost && !is_unknown) return answer(pending, held.answer);
   Backend& backend = backends_[held.backend];
-  ++backend.counters.unavailable;
-  if (joins_.receives(pending)) {
-    return static_cast<Receiver&>(joins_).on_no_reply(backend, pending, RequestEnd::kNotExecuted);
-  }
+  ++(is_unknown ? backend.counters.unknown : backend.counters.unavailable);
+  const RequestEnd end = is_unknown ? RequestEnd::kUnknown : RequestEnd::kNotExecuted;
+  if (joins_.receives(pending))
+    return static_cast<Receiver&>(joins_).on_no_reply(backend, pending, end);
   Session* session = clients_.find_live(pending.owner);
   if (session == nullptr) return;
+  if (is_unknown) {
+    held.answer.clear();
+    dialects_.of(*session).append_end(held.answer, backend, pending, end);
+  }
   ++pools_[backend.pool()].counters.own_errors;
   if (blocks(pending)) return output_.close_blocked(*session, pending.slot, held.answer);
   if (pending.shape == kSilent || !clients_.hang_up(*session)) answer(pending, held.answer);

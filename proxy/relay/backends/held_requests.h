@@ -41,9 +41,8 @@ struct HeldRequest {
   base::Instant retry_at;
   std::string answer;                  ///< the client's reply if no retry succeeds
   std::optional<uint16_t> key_slot{};  ///< set by hold(); UINT16_MAX for a request without a key
-  bool is_lost = false;       ///< no server has answered; giving up is a failure of the backend
-  bool is_outdated = false;   ///< a migration has paused the pool since the request was routed
-  bool needs_client = false;  ///< a write that is not sent again if its client has ended its input
+  bool is_lost = false;      ///< no server has answered; giving up is a failure of the backend
+  bool is_outdated = false;  ///< a migration has paused the pool since the request was routed
 };
 
 struct HeldRequestsDependencies {
@@ -131,6 +130,9 @@ class HeldRequests : HeldRequestsDependencies {
   /// A request may be held after a later request of its client: if its retry has failed, or if its
   /// reply waited for a replica.
   void restore_order();
+  /// Returns true for a write that a failover has not kept, if the shard has since gone on with
+  /// other data, which may have the first attempt.
+  bool may_be_applied(const HeldRequest& held) const;
   /// Returns true if a request of a shard cannot be retried yet.
   bool awaits_primary(const Session& session, const HeldRequest& held, Askers& askers);
   /// Returns false if the request must be held again. Otherwise sends or answers the request.

@@ -147,6 +147,7 @@ class Requests : RequestsDependencies {
   pending.is_upload = traits.is_upload;
   pending.needs_sync = pending.needs_no_acks = false;
   pending.runs_script = traits.runs_script;
+  pending.missing_from = 0;
   pending.wrong_types = traits.wrong_types;
   count_pending(link, turn_.now());
   ++backends_.of(link).counters.requests;

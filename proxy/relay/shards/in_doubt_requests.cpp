@@ -91,7 +91,8 @@ void InDoubtRequests::take_gated_reply(Link& link, InDoubtRequest& request) {
 
 // --- ending ---
 
-void InDoubtRequests::settle(link::Backend& primary, const Judge& judge, bool lacks_copies) {
+void InDoubtRequests::settle(link::Backend& primary, const Judge& judge, uint8_t history,
+                             bool lacks_copies) {
   std::vector<InDoubtRequest> requests = std::exchange(requests_, {});
   bytes_ = 0;
   deadline_ = base::kNever;
@@ -127,6 +128,7 @@ void InDoubtRequests::settle(link::Backend& primary, const Judge& judge, bool la
       deliver(request);
     } else if (is_repeatable[i] || (is_applied && request.reply)) {
       drop_reply(request);
+      if (request.pending.is_write) request.pending.missing_from = history;
       resend(primary, request);
     } else {
       drop_reply(request);
@@ -143,7 +145,8 @@ void InDoubtRequests::give_up(link::Backend& primary) {
     if (session != nullptr && session->has_write_after(*core_.joins.slot_of(request.pending)))
       request.bytes.clear(core_.chunks);
   }
-  settle(primary, [](const InDoubtRequest&) { return Applied::kUnknown; });
+  settle(
+      primary, [](const InDoubtRequest&) { return Applied::kUnknown; }, 0, false);
 }
 
 void InDoubtRequests::expire(link::Backend& primary) {

@@ -53,9 +53,9 @@ class InDoubtRequests {
   /// none if it has limits::kHeldRequests already. `markers` is the receiver of the link's markers.
   void take_from(link::Link& link, LinkLoss loss, const Receiver& markers);
 
-  /// Ends all requests, which were sent to `primary`. If the shard `lacks_copies`, the applied
-  /// writes stay, with their replies.
-  void settle(link::Backend& primary, const Judge& judge, bool lacks_copies = false);
+  /// Ends all requests, which were sent to `primary`. The outcomes hold in `history`. If the shard
+  /// `lacks_copies`, the applied writes stay, with their replies.
+  void settle(link::Backend& primary, const Judge& judge, uint8_t history, bool lacks_copies);
   /// Ends all requests as unknown. Their clients may have later writes that are not among them.
   void give_up(link::Backend& primary);
   /// Ends the requests that have waited too long, as a timeout.

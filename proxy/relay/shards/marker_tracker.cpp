@@ -14,6 +14,8 @@ void MarkerTracker::adopt(const AckTracker::Config& config, bool is_new_primary_
     const Feed* feed = find(config.primary);
     if (feed != nullptr && is_next && (is_promoted || mutated(MarkerMutation::kEarlyPing)))
       promoted_ = *feed;
+    if (!promoted_ && !mutated(MarkerMutation::kResendAfterRollback))
+      history_ = static_cast<uint8_t>(history_ % UINT8_MAX + 1);
   }
   const bool has_gap = config.view - view_ > 1 && !mutated(MarkerMutation::kSkippedResync);
   std::erase_if(feeds_, [&](const Feed& feed) {

@@ -7,7 +7,7 @@
 // sends PING on the feed. The PONG comes behind all messages from the former primary. Then:
 //
 //   a marker behind the request has come       the request is applied
-//   a marker before the request has not come   it is not applied, and it never will be
+//   a marker before the request has not come   it is not applied, and never will be in this history
 //   otherwise                                  the stream ends near it: unknown
 //
 // A missing marker proves something only if the feed was subscribed before the marker was sent, and
@@ -65,6 +65,10 @@ class MarkerTracker {
   /// Returns whether the new primary has the request. Without the PONG, the answer is never kNo.
   Applied outcome_of(const RequestPlace& place) const;
   void end_settlement();
+  /// Returns a number that names the primary's data, and is never 0. It changes with each primary
+  /// that is not known to have been a replica of the last one. Such a primary may have the first
+  /// attempt of a write, so an outcome kNo holds only while the number stays.
+  uint8_t history() const { return history_; }
 
  private:
   struct Markers {
@@ -83,6 +87,7 @@ class MarkerTracker {
   std::vector<Feed> feeds_;  // the subscribed ones
   std::optional<Feed> promoted_;
   bool has_pong_ = false;
+  uint8_t history_ = 1;
   uint32_t view_ = 0;
   uint32_t since_ = 0;
 };

@@ -27,6 +27,7 @@ enum class MarkerMutation : uint16_t {
   kSkippedTerm,
   kAckOfNextTerm,
   kSkippedResync,
+  kResendAfterRollback,
   kRepeatSuspect,
   kReplyBeforeNumber,
   kFailedIncrementCounts,

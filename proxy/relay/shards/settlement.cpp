@@ -38,6 +38,8 @@ void Settlement::adopt(const ShardPlan& plan, bool is_new_primary_term) {
                  plan.is_promoted);
   if (is_new_primary_term && !markers_.is_settling()) finish();
   link::Backend* before = std::exchange(primary_, &primary);
+  if (before != nullptr) before->history = 0;
+  primary.history = markers_.history();
   if (!is_new_primary_term || !markers_.is_settling()) return;
 
   former_ = before;
@@ -111,7 +113,8 @@ void Settlement::end(const InDoubtRequests::Judge& judge) {
   primary_->has_requests_in_doubt = false;
   alive_round_ = kNoRound;
   if (!requests_.empty())
-    requests_.settle(former != nullptr ? *former : *primary_, judge, lacks_copies_);
+    requests_.settle(former != nullptr ? *former : *primary_, judge, markers_.history(),
+                     lacks_copies_);
   if (!requests_.empty()) core_.turn.wake_at(requests_.deadline());
   markers_.end_settlement();
   if (former != nullptr) core_.closer.give_up(primary_->ack_feed());

@@ -43,6 +43,10 @@ struct ReservedKey {
   bool is_counted = false;
 
   constexpr bool is_prefix() const { return name.ends_with(':'); }
+  /// The mark's row only hides. Its prefix is refused by the next row, or by the rule of a cluster.
+  bool refuses_in(const PoolPlan& pool) const {
+    return name != cluster::kViewKey && is_used_in(pool);
+  }
   bool may_exist(const ServingPlan& plan, const PoolPlan& pool, base::WallTime now) const {
     return is_used_in(pool) || (may_remain != nullptr && may_remain(plan, now));
   }
@@ -57,7 +61,7 @@ inline constexpr auto kReservedKeys = std::to_array<ReservedKey>({
      .may_remain = [](const ServingPlan& plan,
                       base::WallTime now) { return plan.drill.may_have_keys(now); }},
     {.name = cluster::kViewKey,
-     .is_used_in = [](const PoolPlan& pool) { return !pool.shards.empty(); },
+     .is_used_in = [](const PoolPlan& pool) { return !pool.shards.empty() || pool.hides_data_ids; },
      .refused_prefix = cluster::kReservedKeyPrefix,
      .error = kReservedKey},
     {.name = cluster::kSequenceKey,
@@ -84,7 +88,7 @@ inline constexpr auto kReservedKeys = std::to_array<ReservedKey>({
 
 inline bool uses_reserved_keys(const PoolPlan& pool) {
   return std::ranges::any_of(kReservedKeys,
-                             [&](const ReservedKey& row) { return row.is_used_in(pool); });
+                             [&](const ReservedKey& row) { return row.refuses_in(pool); });
 }
 
 inline bool has_reserved_keys(const PoolPlan& pool) {

@@ -202,6 +202,8 @@ struct PoolPlan {
   bool has_other_consistency = false;  ///< one of `prefixes` has another consistency than the pool
   bool is_drilled = false;             ///< a drill is running, so the canaries' keys are reserved
   bool is_clustered = false;  ///< the proxy is in a cluster, whose keys clients must not name
+  bool hides_data_ids =
+      false;  ///< servers have data ids, and each can run the scripts that hide it
   /// With refuses_keys(): a placeholder that refuses the requests for forbidden keys.
   cluster::BackendId key_refuser{};
 

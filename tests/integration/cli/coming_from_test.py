@@ -57,7 +57,9 @@ class ComingFrom(BackupTest):
             must(source, [("APPEND", key, "changed") for key in KEYS[20:]] + [("DEL", KEYS[50])])
             child.process.communicate(b"\n")
             self.assertEqual(child.process.returncode, 0, child.log())
-            self.same(picture(target), picture(source))
+            keys = picture(source)
+            keys.pop(b"~q:view", None)  # the source is also the server of a `none` pool
+            self.same(picture(target), keys)
 
     def test_every_file_passes_the_check(self):
         names = glob.glob("*.md", root_dir=PAGES)

@@ -86,7 +86,7 @@ class Commands(ClusterTest):
         client = Resp(self.voters[1].proxy.address())
         for i in range(100):
             self.assertEqual(client.ask("SET", f"k{i}", "v"), b"OK")
-        self.assertGreater(int(Resp(new.address).ask("DBSIZE")), 0)
+        self.assertTrue(Resp(new.address).ask("KEYS", "k*"))
         self.ok(self.observer.cli("backend", "drain", new.address, "--yes"))
         self.wait_for_state(new.address, "draining")
         self.ok(self.observer.cli("backend", "remove", new.address, "--yes"))

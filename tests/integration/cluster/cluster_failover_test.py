@@ -117,7 +117,7 @@ class Backends(ClusterTest):
         for client in clients:
             for key in keys[:30]:
                 self.assertEqual(client.ask("SET", key, "v"), b"OK")
-        self.assertGreater(int(Resp(spare.address).ask("DBSIZE")), 0)
+        self.assertTrue(Resp(spare.address).ask("KEYS", "[^~]*"))
         servers[0].start()
         wait_until(lambda: all(one.state(servers[0].address) == "up" for one in members), "it to be used again")
         self.assertEqual(places(), before)

@@ -157,6 +157,26 @@ class InCluster(ApplyTest):
         self.ok(member.proxy.reload("--allow-hidden-keys"))
         self.assertEqual(self.found_keys(member.proxy), 0)
 
+    def test_a_restart_changes_no_database_unasked(self):
+        member, server = self.one_server()
+
+        def restart_with(database):
+            member.end()
+            self.edit([member], backends=[{"address": server.address, "db": database}])
+            return member.start().proxy
+
+        with self.assertRaisesRegex(AssertionError, "has had db 0, and the file says 3.*run --allow-hidden-keys"):
+            restart_with(3)
+        self.run_flags = ["--allow-hidden-keys"]
+        self.edit([member], backends=[{"address": server.address, "db": 3}])
+        member.start().proxy.wait_until_ready()
+        self.assertEqual(self.found_keys(member.proxy), 0)
+        self.edit([member], backends=[server.address])
+        self.ok(member.proxy.reload("--allow-hidden-keys"))
+        self.run_flags = []
+        restart_with(0).wait_until_ready()
+        self.assertEqual(self.found_keys(member.proxy), len(KEYS))
+
     def test_another_name_for_an_emulated_sentinel_hides_no_keys(self):
         member, _ = self.one_server()
         self.edit([member], emulate_sentinel=True, sentinel_name="other")

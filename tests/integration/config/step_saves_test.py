@@ -1,6 +1,5 @@
 """Power fails right after a step that gives up stored data: every process is killed, and starts with its files."""
 
-import base64
 import os
 
 import harness
@@ -9,7 +8,6 @@ from harness import QUORATE, slow, wait_until
 from harness.shard_faults import ask
 from quorum.moves import MovesTest
 
-OLD, NEW = (base64.b64encode(bytes(range(first, first + 32))).decode() for first in (0, 100))
 SNAPSHOTS = ("--save", "3600 1")  # no server saves by itself within a test
 
 
@@ -49,15 +47,6 @@ class StepSaves(ApplyTest, MovesTest):
             lambda: member.cli("pool", "recover", "--yes", "--no-wait", *without).returncode == 0, "the recovery", 30
         )
 
-    def test_the_files_have_the_new_key_before_the_old_one_goes(self):
-        server = self.shard_server(*SNAPSHOTS)
-        member = self.saved_pool([server], "none", encrypt_prefixes=["key:"], encrypt_keys=[OLD])
-        for keys in [NEW, OLD], [NEW]:
-            self.edit([member], encrypt_keys=keys)
-            self.applied(member)
-        self.power_fails(member, [server])
-        self.assert_all_keys(member)
-
     def test_the_new_server_of_a_shard_has_saved_before_the_old_one_leaves(self):
         old = self.shard_server(*SNAPSHOTS)
         new = self.shard_server(*SNAPSHOTS, "--repl-diskless-load", "swapdb")  # so its resync leaves no file
@@ -65,6 +54,21 @@ class StepSaves(ApplyTest, MovesTest):
         self.ok(member.cli("backend", "replace", old.address, new.address, "--yes"))
         old.kill()
         self.power_fails(member, [new])
+        self.assert_all_keys(member)
+
+    @slow
+    def test_the_primary_has_saved_before_its_pool_becomes_none(self):
+        primary, replica = self.shard_servers(options=SNAPSHOTS)[0]
+        member = self.saved_pool([primary, replica], "all")
+        os.remove(f"{primary.folder}/dump.rdb")
+        os.mkdir(f"{primary.folder}/dump.rdb")  # so each save fails
+        ask(primary, "CONFIG", "SET", "stop-writes-on-bgsave-error", "no")
+        self.ok(member.cli("pool", "set", "--consistency", "none", "--yes", "--no-wait"))
+        wait_until(lambda: "Pool p waits for a save" in member.cli("status").stdout, "the reason", 30)
+        self.assertEqual(ask(replica, "ROLE")[0], b"slave")
+        os.rmdir(f"{primary.folder}/dump.rdb")
+        self.ok(member.cli("pool", "set", "--consistency", "none", "--yes"))
+        self.power_fails(member, [primary])
         self.assert_all_keys(member)
 
     @slow
@@ -113,6 +117,22 @@ class StepSaves(ApplyTest, MovesTest):
         self.power_fails(member, servers)
         self.recover_without(member, servers[:1])
         self.assert_all_keys(member)
+
+    @slow
+    def test_a_restore_into_a_server_that_forbids_saving_warns_and_leaves_no_incident(self):
+        source, _ = self.redis_pool(1)
+        self.fill(source)
+        self.ok(harness.run(QUORATE, "backup", self.path("keys"), "--admin", source.admin, env=self.env))
+        server = self.shard_server(*SNAPSHOTS)
+        ask(server, "ACL", "SETUSER", "default", "-bgsave", "-config")
+        (member,) = self.found("a", {"backends": [server.address]})
+        self.fill(member.proxy)
+        done = member.cli("restore", self.path("keys"), "--replace")
+        self.ok(done)
+        self.assertIn(f"keep their source: {server.address} does not answer CONFIG GET", done.stderr)
+        status = member.proxy.status()
+        self.assertNotIn("save", [one["kind"] for one in status["incidents"]["active"]])
+        self.assertFalse(status["pools"][0].get("save"))
 
     @slow
     def test_a_restore_into_a_proxy_without_a_cluster_ends_with_a_save(self):

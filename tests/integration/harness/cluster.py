@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import shutil
+import time
 import urllib.error
 import urllib.request
 
@@ -237,6 +238,13 @@ class ClusterTest(Test):
             return sorted(name for name, row in rows.items() if row["state"] in ("voter", "leader")) == sorted(names)
 
         wait_until(voters, f"the voters to be {names}")
+
+    def wait_until_noted(self, members):
+        """Waits until each member's file has a poll from after this call."""
+        files = [os.path.join(one.data_dir, "progress") for one in members]
+        for _ in range(2):
+            now = time.time()
+            wait_until(lambda: all(os.path.exists(one) and os.path.getmtime(one) > now for one in files), "the file")
 
     def acknowledge_loss(self, member, pool="p"):
         """Waits for the incident of a loss, and ends it. Returns the incident."""

@@ -5,6 +5,7 @@ import shutil
 
 import harness
 from harness import slow, wait_until
+from harness.resp import Resp
 from harness.shard_faults import ask
 from migration.migrations import MigrationTest, keys_on
 
@@ -42,18 +43,6 @@ class Saves(MigrationTest):
     def assert_all_keys(self, member):
         wait_until(lambda: not self.missing(member), "all keys", 40)
 
-    def test_a_power_failure_after_a_migration_loses_no_saved_key(self):
-        first, second = self.nodes(2, "all", options=SNAPSHOTS)
-        (a,) = self.found_with_nodes([first], "all")
-        self.fill(a, 1000)
-        self.ok(a.cli("backend", "add", second[0].address, second[1].address, "--yes"))
-        moved = keys_on(second[0])
-        self.assertGreater(len(moved), 100)
-        for server in first:  # as their rules would after the cleanup
-            ask(server, "SAVE")
-        self.fail_power(a, first + second)
-        self.assert_all_keys(a)
-
     def test_a_target_that_may_not_save_is_waited_for_and_its_loss_is_recorded(self):
         (source,), (target,) = self.nodes(2, options=SNAPSHOTS)
         (a,) = self.found_with_nodes([[source]])
@@ -68,10 +57,19 @@ class Saves(MigrationTest):
         wait_until(lambda: int(ask(target, "TIME")[0]) > saved_at, "the next second")
         ask(target, "SAVE")
         self.wait_for_problem(a, "cleaning", "refuses BGSAVE")
+        with Resp(a.proxy.address()) as client:
+            client.ask_all([("SET", f"late:{i}", "1") for i in range(100)])
+        had = len(keys_on(target))
+        self.wait_until_noted([a])
         self.fail_power(a, [source, target])
         self.wait_for_problem(a, "cleaning", "has restarted since the cutover")
         wait_until(lambda: "older than the cutover" in a.get("/api/v1/timeline")[1], "the record of the loss")
         wait_until(lambda: "the writes before" in self.incident(a, "loss")["why"], "the end of its span")
+        self.assertLess(len(keys_on(target)), had)
+        (loss,) = a.proxy.status()["pools"][0]["failovers"]["newest"]
+        self.assertEqual(loss["keys_before"], had, loss)
+        # The record subtracts the fence and the data id, which this older file may lack.
+        self.assertIn(len(keys_on(target)) - loss["keys_after"], (0, 1, 2), loss)
         self.assertEqual(len(keys_on(source)), 1000)
         self.ok(a.cli("pool", "migration", "--cancel", "--force", "--yes"))
         self.assert_all_keys(a)

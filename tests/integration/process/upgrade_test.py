@@ -348,6 +348,20 @@ class Settings(WithClients):
         self.assertEqual(proxy.reload().returncode, 0)
 
 
+class Databases(UpgradeTest):
+    def test_an_upgrade_by_a_signal_changes_no_database(self):
+        proxy = self.quorate({"p": {"backends": [{"address": self.redis().address, "db": 3}]}})
+        with Resp(proxy.address()) as client:
+            client.ask("SET", "k", "v")
+            self.rewrite(proxy, "db = 3", "db = 4")
+            proxy.signal(signal.SIGUSR2)
+            wait_until(lambda: proxy.events("upgrade failed"), "the refusal")
+            self.assertRegex(proxy.log(), "has had db 3, and the file says 4.*reload --allow-hidden-keys")
+            self.assertEqual(client.ask("GET", "k"), b"v")
+        self.assertEqual(proxy.reload("--allow-hidden-keys").returncode, 0)
+        upgrade(self, proxy)
+
+
 class Failures(WithClients):
     def setUp(self):
         super().setUp()

@@ -131,6 +131,36 @@ class PowerFailures(ByzantineTest):
         self.assertNotIn("is given up", self.logs())
 
     @slow
+    def test_a_recovery_from_old_snapshots_tells_the_keys_before_and_after(self):
+        servers = [self.redis("--save", "3600 1", "--dbfilename", f"dump{i}.rdb") for i in range(3)]
+        pool = {"backends": [one.address for one in servers], "consistency": "quorum", "replicas": 3}
+        (member,) = self.members = self.found("a", pool)
+        self.wait_until_served()
+        for keys in KEYS[:40], KEYS[40:]:
+            for server in servers:
+                with Resp(server.address) as direct:
+                    direct.ask("SAVE")
+            with Resp(member.proxy.address()) as client:
+                self.assertEqual(client.ask_all([("SET", key, "1") for key in keys]), [b"OK"] * len(keys))
+        self.wait_until_noted([member])
+        self.fail_power(servers)
+        for one in [*servers, member]:
+            one.start()
+        for server in servers:
+            wait_until(
+                lambda one=server: "only copy" in self.replication(member)[1].get(one.address, {}).get("refusal", ""),
+                "a refusal",
+                30,
+            )
+        self.recover(member)
+        (loss,) = wait_until(
+            lambda: [one for one in member.proxy.status()["pools"][0]["failovers"]["newest"] if "time" in one],
+            "the bounds",
+        )
+        # wait_until_served() has written 20 keys.
+        self.assertRegex(loss["lost"], "the writes before .*; about 120 keys at .*, and 60 keys afterwards")
+
+    @slow
     def test_a_server_that_did_not_sync_needs_an_operator_although_it_syncs_now(self):
         servers = self.synced(3)
         self.start_pool(servers)
@@ -142,7 +172,9 @@ class PowerFailures(ByzantineTest):
             one.start()
         member = self.members[0]
         wait_until(
-            lambda: "only copy" in self.replication(member)[1][servers[0].address].get("refusal", ""), "a refusal", 30
+            lambda: "only copy" in self.replication(member)[1].get(servers[0].address, {}).get("refusal", ""),
+            "a refusal",
+            30,
         )
         self.assertIn("reports a loss", self.ok(member.cli("pool", "recover", "--dry-run")))
         self.recover(member)

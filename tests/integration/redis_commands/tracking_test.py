@@ -199,6 +199,25 @@ class Redirected(harness.Test):
                         self.assertIn(b"broken_redirect", client.ask("CLIENT", "TRACKINGINFO")[b"flags"])
 
 
+class FullTable(harness.Test):
+    def test_with_noloop_a_key_that_the_server_evicts_is_invalid(self):
+        proxy, [server] = self.redis_pool(1, workers=1)
+        cache = Cache(proxy.address(), "NOLOOP")
+        self.addCleanup(cache.client.close)
+        keys = [f"key:{i}" for i in range(20)]
+        cache.read("own")
+        self.assertEqual(cache.client.ask("SET", "own", "mine"), b"OK")
+        with Resp(server.address) as direct:
+            direct.ask("CONFIG", "SET", "tracking-table-max-keys", 1)
+        for key in keys:
+            cache.read(key)
+        self.assertIn("own", cache.kept)
+        with Resp(proxy.address()) as writer:
+            writer.ask_all([("SET", key, "new") for key in keys])
+        while set(keys) & set(cache.kept):
+            cache.invalidate(cache.client.read())
+
+
 class LostBackends(harness.Test):
     def test_what_was_read_from_a_lost_backend_is_invalid(self):
         proxy, servers = self.redis_pool(3, workers=1, eject_after=0)

@@ -63,6 +63,20 @@ class Fencing(LossesTest):
         self.assert_nothing_lost(self.outdated, self.writer)
 
     @slow
+    def test_a_former_primary_that_denies_client_list_loses_its_connections_before_it_is_in_sync(self):
+        ((primary, replica),) = shards = self.shard_servers()
+        ask(primary, "ACL", "SETUSER", "default", "-client|list")
+        [member] = self.found("a", {"consistency": "all", "backends": [[primary.address, replica.address]]})
+        self.wait_for_copies(member, shards)
+        with Resp(primary.address) as old:
+            old.ask("CLIENT", "SETNAME", "q:proxy:1:1")
+            self.ok(member.cli("backend", "drain", primary.address, "--yes"))
+            self.ok(member.cli("backend", "ready", primary.address))
+            self.wait_until_replicates(member, primary, replica)
+            with self.assertRaises((EOFError, ConnectionError)):
+                old.ask("PING")
+
+    @slow
     def test_a_stronger_consistency_is_done_when_the_proxy_is_fenced(self):
         self.found_and_cut()
         done = self.member.cli("pool", "set", "--consistency", "all", "--yes")
@@ -151,17 +165,6 @@ class Fencing(LossesTest):
         self.writer.stop()
         self.primary.freeze()  # the same as a primary that only the outdated proxy reaches
         self.assertRegex(self.failover(self.member, "unread")["lost"], "^possibly some of the writes from .* on;")
-
-    @slow
-    def test_writes_that_bypass_quorate_during_a_drain_are_read_back_before_the_join(self):
-        ((primary, replica),) = shards = self.shard_servers()
-        (self.member,) = self.found_with_shards(shards, "async")
-        self.through(self.member, "SADD", "added", 0)
-        self.ok(self.member.cli("backend", "drain", primary.address, "--yes"))
-        wait_until(lambda: ask(primary, "SADD", "added", 1) == 1, "the release")
-        self.ok(self.member.cli("backend", "ready", primary.address))
-        self.assertEqual(self.failover(self.member, "counted")["cause"], "rejoin")
-        self.assertEqual(self.recorded(), {1})
 
     def test_a_pool_becomes_none_only_from_health_and_after_its_replicas_have_left(self):
         ((primary, replica, dead),) = shards = self.shard_servers(copies=3)

@@ -15,13 +15,6 @@ from shards.losses import LossesTest, pool_of
 
 
 class IncidentTest(LossesTest):
-    def wait_until_noted(self, members):
-        """Waits until each member's file has a poll from after this call."""
-        files = [os.path.join(one.data_dir, "progress") for one in members]
-        for _ in range(2):
-            now = time.time()
-            wait_until(lambda: all(os.path.exists(one) and os.path.getmtime(one) > now for one in files), "the file")
-
     def fail_power(self, members, servers, keeps_files=True):
         """Returns the record of the loss. No proxy says that all is well before that."""
         for one in *members, *servers:

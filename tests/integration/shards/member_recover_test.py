@@ -125,6 +125,14 @@ class OldMap(RecoverTest):
         servers[2].start()
         self.assertEqual(self.through(self.recover(a), "GET", "new"), b"1")
 
+    def test_the_plan_warns_of_each_member_that_still_runs(self):
+        a, b, c = self.found("abc", {"backends": [self.redis().address]})
+        for stopped, running in (c, 2), (b, 1), (a, 0):
+            stopped.kill()
+            planned = run(QUORATE, "member", "recover", "--config", c.config)
+            self.ok(planned)
+            self.assertEqual(planned.stderr.count("still runs"), running, planned.stderr)
+
     def test_servers_that_are_all_alive_prove_that_nothing_is_lost(self):
         ((primary, replica),) = shards = self.shard_servers()
         (member,) = self.found_with_shards(shards)

@@ -1,5 +1,5 @@
-"""After a power failure, a shard of `all` goes on with its newest file, or asks. What would block a failover is an
-incident before the primary fails."""
+"""After a power failure, `pool recover` goes on without a server of a shard; power/ has the orders of booting. What
+would block a failover is an incident before the primary fails."""
 
 import shutil
 
@@ -39,25 +39,6 @@ class NewestCopy(FaultsTest, IncidentTest):
                 shutil.move(one.folder + ".old", one.folder)
         member.start()
         return member, servers
-
-    def boots_last(self, options, newest):
-        member, servers = self.fail_power(options, newest)
-        best, other = servers[newest], servers[1 - newest]
-        other.start()
-        self.incident(member.proxy, "unavailable:p", "go on with the newest data")
-        best.start()
-        self.assertEqual(self.through(member, "MGET", "last", "k1"), [b"write", None])
-        self.wait_until_replicates(member, other, best)
-        member.end()
-
-    def test_a_replica_with_the_newer_log_wins_although_it_boots_last(self):
-        self.boots_last(LOG, 1)
-
-    @slow
-    def test_the_newer_file_wins_in_the_other_cases(self):
-        for options, newest in ((SNAPSHOTS, 1), (SNAPSHOTS, 0), (LOG, 0)):
-            with self.subTest(options=options, newest=newest):
-                self.boots_last(options, newest)
 
     def recover(self, member):
         incident = self.incident(member.proxy, "unavailable:p", "go on with the newest data")

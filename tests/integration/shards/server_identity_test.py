@@ -2,71 +2,17 @@
 in the wrong order, or that belong to another cluster keep all their keys."""
 
 import os
-import signal
 import time
 
 import harness
 from harness import HOST, QUORATE, free_port, run, slow, wait_until
 from harness.resp import Error, Resp
-from harness.shard_faults import VIEW, FaultsTest, ask, busy, info, restart_empty
+from harness.shard_faults import VIEW, ask, busy, info, restart_empty
 from memcached.cache_client import Cache
+from shards.identities import KEYS, IdentityTest, exchange_files, keys_at, stop
 
-KEYS = [f"k{n}" for n in range(200)]
+SEQUENCE = "~q:seq"
 APPENDS = ("--appendonly", "yes")
-
-
-def stop(*servers):
-    for server in servers:
-        server.child.signal(signal.SIGTERM)
-    wait_until(lambda: not any(server.child.runs() for server in servers), "the servers to stop")
-
-
-def exchange_files(one, other):
-    for server, old, new in ((one, one.folder, other.folder), (other, other.folder, one.folder)):
-        server.command[server.command.index(old)] = server.folder = new
-
-
-def keys_at(*servers):
-    return {key.decode() for server in servers for key in ask(server, "KEYS", "k*")}
-
-
-class IdentityTest(FaultsTest):
-    def write_keys(self, member):
-        for key in KEYS:
-            self.through(member, "SET", key, key)
-
-    def assert_serves_keys(self, member):
-        self.assertEqual([self.through(member, "GET", key).decode() for key in KEYS], KEYS)
-
-    def assert_never_misses(self, member):
-        """A key is found, or its command fails."""
-        with Resp(member.proxy.address()) as client:
-            for key, reply in zip(KEYS, client.ask_all([("GET", key) for key in KEYS])):
-                self.assertTrue(isinstance(reply, Error) or reply == key.encode(), (key, reply))
-
-    def wait_for_status(self, member, *words):
-        def status():
-            text = " ".join(member.cli("status").stdout.split())
-            return all(one in text for one in words) and text
-
-        return wait_until(status, f"a status with {words}")
-
-    def adopt(self, member):
-        """The leader's findings reach the map with its next tick."""
-        wait_until(lambda: member.cli("pool", "adopt", "--yes").returncode == 0, "the adoption")
-
-    def found_anew(self, name="a", **pool):
-        """Returns the member of a new cluster that has adopted nothing. It has first waited at the marks."""
-        peer = f"{HOST}:{free_port()}"
-        # A founder takes a server that is too slow for one without a mark.
-        member = self.member(name, {"connect_timeout": "1s", **pool}, listen=peer, bootstrap=[f"{name}={peer}"]).start()
-        self.wait_for_status(member, "the servers belong to another cluster", "quorate pool adopt")
-        self.assertEqual(member.change(do="pool adopt")[0], 200)
-        return member
-
-    def lose_cluster(self, member):
-        member.kill()
-        member.lose_disk()
 
 
 class Shards(IdentityTest):
@@ -248,6 +194,9 @@ class Shards(IdentityTest):
                     primary.start()
                 self.wait_for_refusal(member, primary, "of another cluster")
                 self.adopt(member)
+                if options:  # the files of `async` tell no order
+                    self.wait_for_choice(member, replica)
+                    ask(replica, "FLUSHALL")
                 self.assert_serves_keys(member)
                 self.lose_cluster(member)
 
@@ -324,28 +273,104 @@ class Shards(IdentityTest):
         primary.start()
         self.assert_serves_keys(self.adopt_anew(primary, replica))
 
+    def wait_for_choice(self, member, server):
+        self.wait_for_refusal(member, server, "the shard waits because nothing shows which copy is right")
+        self.assertIn("FLUSHALL", self.refusal(member, server))
+        with Resp(member.proxy.address()) as client:
+            self.assertIsInstance(client.ask("GET", KEYS[0]), Error)
+
     @slow
-    def test_an_adoption_prefers_a_running_replica_to_an_emptier_append_only_file(self):
+    def test_an_adoption_waits_between_a_running_replica_and_an_append_only_file_until_one_is_emptied(self):
         ((primary, stale, replica),) = self.shard_servers(copies=3, options=APPENDS)
         self.lose_cluster_of([primary, stale, replica], lambda: stop(stale))
         primary.kill()
         stale.start()
-        self.assert_serves_keys(self.adopt_anew(stale, replica))
+        member = self.adopt_anew(stale, replica)
+        self.wait_for_choice(member, stale)
+        ask(stale, "FLUSHALL")
+        self.assert_serves_keys(member)
+        self.wait_until_replicates(member, stale, replica)
 
     @slow
     def test_an_adoption_prefers_a_restarted_primary_to_its_replica_that_only_has_more_keys(self):
-        for options in ((), APPENDS):
-            with self.subTest(options):
-                ((primary, replica),) = self.shard_servers(options=options)
-                self.lose_cluster_of([primary, replica], lambda: None)
-                ask(primary, "CONFIG", "SET", "save", "3600 1")  # saves at its end, with the last offset
-                stop(primary)
-                primary.start()
-                wait_until(lambda: ask(primary, "DEL", KEYS[0]) == 1, "the server to load its file")
-                member = self.adopt_anew(primary, replica)
-                reply = self.through(member, "MGET", *KEYS[:2])
-                self.lose_cluster(member)
-                self.assertEqual(reply, [None, KEYS[1].encode()])
+        ((primary, replica),) = self.shard_servers()
+        self.lose_cluster_of([primary, replica], lambda: None)
+        ask(primary, "CONFIG", "SET", "save", "3600 1")  # saves at its end, with the last offset
+        stop(primary)
+        primary.start()
+        wait_until(lambda: ask(primary, "DEL", KEYS[0]) == 1, "the server to load its file")
+        member = self.adopt_anew(primary, replica)
+        self.assertEqual(self.through(member, "MGET", *KEYS[:2]), [None, KEYS[1].encode()])
+
+    def test_an_adoption_orders_append_only_files_by_their_sequence_numbers(self):
+        ((primary, stale),) = shards = self.shard_servers(options=APPENDS)
+        (member,) = self.found_with_shards(shards)
+        self.write_keys(member)
+        wait_until(lambda: self.through(member, "SET", KEYS[0], KEYS[0]) and ask(stale, "GET", SEQUENCE), "a number")
+        wait_until(lambda: info(stale)["aof_rewrite_in_progress"] == "0", "the file")
+        self.lose_cluster(member)
+        stop(stale)
+        # The last write of a proxy, which leaves the newer file with fewer keys.
+        ask(primary, "DEL", KEYS[0])
+        ask(primary, "INCR", SEQUENCE)
+        stop(primary)
+        member = self.adopt_anew(stale.start(), primary.start())
+        self.wait_until_replicates(member, stale, primary)
+        self.assertEqual(keys_at(stale), set(KEYS[1:]))
+
+    def test_an_adoption_serves_no_copy_that_it_cannot_order_until_the_operator_chooses(self):
+        ((primary, replica),) = self.shard_servers(options=APPENDS)
+        self.lose_cluster_of([primary, replica], lambda: None)
+        stop(replica)
+        ask(primary, "SET", KEYS[0], "newer")
+        stop(primary)
+        member = self.adopt_anew(replica.start(), primary.start())
+        self.wait_for_choice(member, primary)
+        ask(replica, "FLUSHALL")
+        self.assertEqual(self.through(member, "GET", KEYS[0]), b"newer")
+
+    def test_an_adoption_keeps_the_direct_writes_of_a_restarted_primary(self):
+        ((primary, replica),) = self.shard_servers()
+        self.lose_cluster_of([primary, replica], lambda: ask(primary, "SAVE"))
+        primary.kill()
+        primary.start()
+        wait_until(lambda: ask(primary, "SET", KEYS[0], "direct") == b"OK", "the server to load its file")
+        member = self.adopt_anew(primary, replica)
+        self.wait_for_choice(member, primary)
+        self.assertEqual(ask(primary, "GET", KEYS[0]), b"direct")
+        ask(primary, "FLUSHALL")
+        self.assert_serves_keys(member)
+
+    def set_priority(self, server, priority):
+        """Returns when the leader has polled the server several times since."""
+
+        def polls():
+            return int(ask(server, "INFO", "commandstats").split(b"cmdstat_watch:calls=")[1].split(b",")[0])
+
+        ask(server, "CONFIG", "SET", "replica-priority", priority)
+        before = polls()
+        wait_until(lambda: polls() >= before + 3, "the leader's polls")
+
+    @slow
+    def test_an_adopted_server_waits_for_a_silent_one_before_it_takes_over_from_an_empty_primary(self):
+        ((empty, stale, newest),) = shards = self.shard_servers(copies=3)
+        self.lose_cluster_of(shards[0], lambda: (ask(stale, "SAVE"), stop(stale)))
+        ask(newest, "SAVE")
+        stop(newest)
+        restart_empty(empty)
+        (member,) = self.found_with_shards(shards, wait=False)
+        self.through(member, "DBSIZE")
+        for server in (stale, newest):
+            self.wait_for_refusal(member, server.start(), "of another cluster")
+            self.set_priority(server, 0)  # so the adoption chooses none at once
+        self.adopt(member)
+        stop(newest)
+        wait_until(lambda: member.state(newest.address) == "ejected", "the cluster to miss it")
+        self.set_priority(stale, 100)
+        self.assertEqual(self.stage(member, empty), "primary")
+        newest.start()
+        self.wait_for_stage(member, newest, "primary")
+        self.assert_serves_keys(member)
 
     @slow
     def test_the_newest_adopted_server_takes_over_from_an_empty_primary(self):

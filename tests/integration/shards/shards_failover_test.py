@@ -142,6 +142,26 @@ class Restarting(FaultsTest):
         self.wait_until_replicates(member, old, new)
         self.assert_filled(old)
 
+    @slow
+    def test_a_password_that_config_rewrite_has_saved_during_a_join_is_removed_from_the_file(self):
+        primary, replica = servers = [self.server_with_file() for _ in range(2)]
+        member, links = self.found_with_links(servers)
+        links.cut_both("", primary.address)
+        self.fill(member)
+        wait_until(lambda: setting(replica, "masterauth") != "forgotten", "a join")
+        for one in servers:
+            self.assertEqual(ask(one, "CONFIG", "REWRITE"), b"OK")
+        links.heal()
+        self.wait_until_replicates(member, replica, primary)
+        member.proxy.freeze()  # nobody protects the replica now
+        ask(replica, "SAVE")
+        replica.kill()
+        restart_empty(primary)
+        replica.start()
+        wait_until(lambda: ask(primary, "ACL", "LOG"), "the replica to be refused")
+        self.assert_filled(replica)
+        member.proxy.thaw()
+
     def test_a_primary_that_comes_back_with_an_old_file_does_not_stay_primary(self):
         ((old, new),) = shards = self.shard_servers()
         (member,) = self.found_with_shards(shards)

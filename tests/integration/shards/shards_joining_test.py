@@ -13,6 +13,7 @@ RIGHTS = (
     "-@admin",
     "+config|get",
     "+config|set",
+    "+config|rewrite",
     "+replicaof",
     "+failover",
     "+replconf",

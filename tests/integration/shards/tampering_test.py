@@ -26,6 +26,13 @@ def looks(server):
     return int(ask(server, "INFO", "commandstats").split(b"cmdstat_zscore:calls=")[1].split(b",")[0])
 
 
+def has_only_data_id(server):
+    """Returns true if the server has no key of the cluster but its data id, which may be missing."""
+    return set(ask(server, "KEYS", "~q*")) <= {VIEW.encode()} and (ask(server, "GET", VIEW) or b"ids").startswith(
+        b"ids"
+    )
+
+
 def changed(mark, field, change):
     fields = mark.split()
     fields[field] = b"%d" % change(int(fields[field]))
@@ -238,7 +245,7 @@ class ReservedKeys(TamperingTest):
                 self.assertIn(b'keys that begin with "~q:"', client.ask(*words), words[0])
                 self.assertRegex(client.ask_all([["MULTI"], words, ["EXEC"]])[2], b"^EXECABORT")
             self.assertEqual(client.ask("MSET", "~other", VIEW, "a", large), b"OK")
-        self.assertEqual(ask(server, "KEYS", "~q*"), [])
+        self.assertTrue(has_only_data_id(server))
 
     def test_a_command_above_max_split_passes_if_its_keys_come_first(self):
         (member,) = self.found("a", {"backends": [self.redis().address], "max_split": "1MiB"})
@@ -334,7 +341,7 @@ class Marks(TamperingTest):
         self.script(
             member, f"redis.call('SET', '{VIEW}', ARGV[1]) redis.call('ZADD', '~q:fence', 1e9, ARGV[2])", FOREIGN, name
         )
-        wait_until(lambda: ask(server, "KEYS", "*") == [b"k"], "the repair")
+        wait_until(lambda: has_only_data_id(server), "the repair")
         member.kill()
         ask(server, "SET", VIEW, FOREIGN)
         member.start()
@@ -350,7 +357,7 @@ class Marks(TamperingTest):
             f"redis.call('MSET', '{VIEW}', ARGV[1], '~q:fence', 'x') redis.call('SETRANGE', 'k', 4e6, 'x')",
             FOREIGN,
         )
-        wait_until(lambda: ask(server, "KEYS", "*") == [b"k"], "the repair")
+        wait_until(lambda: has_only_data_id(server), "the repair")
 
     @slow
     def test_a_fence_of_the_wrong_type_stops_no_migration(self):
@@ -372,12 +379,12 @@ class Marks(TamperingTest):
         (member,) = self.found("a", {"backends": [server.address]})
         self.through(member, "SET", "k", "v")
         self.forge(member, FOREIGN)
-        wait_until(lambda: ask(server, "GET", VIEW) is None, "the first repair")
+        wait_until(lambda: has_only_data_id(server), "the first repair")
         member.kill()
         restart_empty(server)
         ask(server, "SET", VIEW, FOREIGN)
         self.through(member.start(), "SET", "k", "v")
-        self.assertIsNone(ask(server, "GET", VIEW))
+        self.assertTrue(has_only_data_id(server))
 
     @slow
     def test_a_mark_stays_and_the_pool_serves_if_the_claim_cannot_be_read(self):

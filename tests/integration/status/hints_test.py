@@ -283,7 +283,7 @@ class Servers(HintsTest):
         member, target = self.one_member([self.redis()], sweep_rate=100), self.redis()
         self.answers(member.proxy, [("SET", number, number) for number in range(20000)])
         self.ok(member.cli("backend", "add", target.address, "--yes", "--no-wait"))
-        wait_until(lambda: ask(target, "DBSIZE") > 1, "some copies")
+        wait_until(lambda: ask(target, "DBSIZE") > 2, "some copies")
         target.kill()
         incident = self.hint(member.proxy, "migration:p", "keep the old ring")
         self.assertEqual(self.cli(member.proxy, "status").returncode, 0)

@@ -46,7 +46,7 @@ constexpr auto kFaults = std::to_array<kit::Fault>({
     {kDeleteClaimedMark, "delete_claimed_mark", "the true mark of a cluster is deleted", kUnit},
     {kRepairNewerGeneration, "repair_newer_generation", "an old generation repairs keys", kUnit},
     {kFlushForeignCache, "flush_foreign_cache", "a foreign memcached is flushed", kUnit},
-    {kStopWritesOfNewPrimary, "stop_writes_of_new_primary", "a read-back stops a primary", kUnit},
+    {kReadBackNewPrimary, "read_back_new_primary", "a read-back reads other data", kUnit},
     {kOverwriteNewerLibrary, "overwrite_newer_library", "a client's new library is lost", kUnit},
     {kOverwriteNewerReplica, "overwrite_newer_replica", "a release deletes newer data", kUnit},
     {kOverwriteAfterRestart, "overwrite_after_restart", "a restarted primary replaces data", kUnit},

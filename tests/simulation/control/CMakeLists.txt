@@ -8,4 +8,4 @@ add_test(NAME simulation/control COMMAND control_simulation --seeds ${seeds})
 add_test(NAME simulation/control/twice
          COMMAND control_simulation --seeds 6 --from 50000 --twice --allow-zero)
 # A restarted server had no mark, and was emptied for a lower backend whose address led to it.
-quorate_seed_test(control unmarked_duplicate 25)
+quorate_seed_test(control unmarked_duplicate 271)

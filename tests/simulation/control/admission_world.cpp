@@ -35,10 +35,13 @@
 #include "backends/redis/quorum/acceptor.h"
 #include "proxy/control/quorum/replica_admission.h"
 #include "tests/simulation/control/worlds.h"
+#include "tests/simulation/kit/disk.h"
+#include "tests/simulation/kit/swarm.h"
 
 namespace quorate::control_simulation {
 namespace {
 
+using cluster::Persistence;
 using control::AdmitResult;
 using control::AdmitTask;
 using control::ReplicaAdmission;
@@ -50,6 +53,25 @@ constexpr uint8_t kReplicas = 3;
 constexpr Duration kLongestIgnorance = 2 * kLongestDelay + 2s;
 
 using Values = std::array<uint64_t, kHalves>;
+
+enum class Fault : uint8_t {
+  kKill,       ///< the server then starts with its files
+  kLosePower,  ///< likewise
+  kPowerFailure,
+  kRestartEmpty,  ///< this and the next three start a server without its log
+  kRestartFromSnapshot,
+  kRestartCleanly,
+  kRestartTwo,
+  kFlush,
+  kEvict,
+  kAlias,
+  kRestartVoter,
+  kCutOffFollower,
+  kCutLink,
+  kChangeLeader,
+  kRecover,
+  kEnd,
+};
 
 /// The first half of the slots belongs on the first three servers, and the second on the last
 /// three.
@@ -88,7 +110,8 @@ class AdmissionWorld {
         ticks_per_fault_(size_t{5} << group.below(3)),
         syncs_(group.one_in(2)),
         is_old_version_(!syncs_ && group.one_in(2)),
-        unreliable_(group.below(servers_.size())) {}
+        unreliable_(group.below(servers_.size())),
+        swarm_(kit::draw_swarm(kit::kinds_below(Fault::kEnd), group)) {}
 
   std::string describe() const {
     return "admission, " + std::to_string(servers_.size()) + " servers" +
@@ -102,7 +125,10 @@ class AdmissionWorld {
     if (is_old_version_) first.cluster_version = 3;
     group_.found(first);
     group_.on_commit = [this](const auto& change) { on_commit(change); };
-    for (Server& server : servers_) server = {.process = new_process(), .has_log = syncs_};
+    for (Server& server : servers_) {
+      server = {.process = new_process()};
+      if (syncs_) turn_log_on(server);
+    }
     for (size_t voter = 0; voter < kVoters; ++voter) start_voter(voter);
     for (int ticks = 0; ticks < 200; ++ticks) {
       if (group_.one_in(ticks_per_fault_)) strike(group_.below(servers_.size()));
@@ -124,7 +150,7 @@ class AdmissionWorld {
   }
 
  private:
-  /// What a snapshot holds.
+  /// What a file holds.
   struct Data {
     cluster::Nonce marker{};
     cluster::DataMark mark{};
@@ -134,12 +160,13 @@ class AdmissionWorld {
     uint64_t user_keys() const { return (values[0] != 0 ? 1 : 0) + (values[1] != 0 ? 1 : 0); }
   };
   struct Server {
+    bool has_log() const { return cluster::has_log(disk.persistence()); }
+
     std::string process;
     Data data;
-    Data snapshot;
+    kit::Disk<Data> disk{Persistence::kSnapshots};
     Instant down_until{};
     bool has_evicted = false;
-    bool has_log = false;
     bool has_loaded_snapshot = false;  ///< and was not admitted since
     Values loaded{};                   ///< at the start of the process
     /// By half: the other backends that were intact at some time since then, and if they were
@@ -180,7 +207,7 @@ class AdmissionWorld {
     for (size_t i = 0; i < servers_.size(); ++i) {
       const cluster::NotePersistence::Server seen{
           serial_of(i), servers_[i].process,
-          servers_[i].has_log ? cluster::Persistence::kAlways : cluster::Persistence::kSnapshots};
+          servers_[i].has_log() ? Persistence::kAlways : Persistence::kSnapshots};
       if (changes_record(group_.latest(), seen)) note.servers.push_back(seen);
       const cluster::Saves saves = group_.latest().backends.at(serial_of(i)).saves;
       if (saves.is_pending()) group_.commit(cluster::NoteSave{serial_of(i), saves.requested});
@@ -189,14 +216,14 @@ class AdmissionWorld {
   }
 
   void survive_restarts() {
-    for (Server& server : servers_) server.has_log = true;
+    for (Server& server : servers_) turn_log_on(server);
     // The requests and the recoveries of the last faults must have ended.
     const Instant rested = group_.now() + kLongestIgnorance;
     await("the map does not record the synced logs", [&] {
       return group_.now() > rested && is_healthy() &&
              group_.pool().replica_sets[0].count == kReplicas &&
              std::ranges::all_of(group_.latest().backends, [](const auto& one) {
-               return one.second.persistence == cluster::Persistence::kAlways;
+               return one.second.persistence == Persistence::kAlways;
              });
     });
     has_operator_ = false;
@@ -206,7 +233,7 @@ class AdmissionWorld {
       fail_power();
     } else {
       for (size_t i = 0; i < servers_.size(); ++i) {
-        restart_with_log((first + i) % servers_.size());
+        crash(servers_[(first + i) % servers_.size()], true);
         for (Duration waited{}; waited < 1s; waited += kTick) tick();
       }
     }
@@ -276,7 +303,7 @@ class AdmissionWorld {
                               .evicted_keys = server.has_evicted ? 1U : 0U,
                               .keys = keys,
                               .all_keys = keys,
-                              .has_log = server.has_log}};
+                              .has_log = server.has_log()}};
     found.refusal = redis::refusal_for(found.who).value_or("");
     if (found.refusal.empty()) {
       if (data.marker) found.marker = redis::acceptor::to_text(data.marker);
@@ -397,7 +424,7 @@ class AdmissionWorld {
     acknowledged_[half] = ++version_;
     for (Server* server : intact) {
       store(*server, half);
-      if (group_.one_in(4)) server->snapshot = server->data;
+      if (group_.one_in(4)) server->disk.replace(server->data);
     }
   }
 
@@ -508,32 +535,40 @@ class AdmissionWorld {
 
   std::string new_process() { return "run-" + std::to_string(++processes_) + "."; }
 
-  void restart(Server& server, const Data& data, bool has_log = false) {
+  void turn_log_on(Server& server) {
+    const bool pretends = &server == &servers_[unreliable_];
+    server.disk.set_persistence(pretends ? Persistence::kEverySecond : Persistence::kAlways);
+  }
+
+  void restart(Server& server, Data data, bool has_log = false) {
     ++group_.counts[kRestarts];
     group_.say("server %zu restarts with %llu keys", static_cast<size_t>(&server - servers_.data()),
                static_cast<unsigned long long>(data.user_keys()));
     server = {.process = new_process(),
               .data = data,
-              .snapshot = data,
               .down_until = group_.now() + (group_.one_in(2) ? Duration() : group_.some_time(3s)),
-              .has_log = has_log,
               .has_loaded_snapshot = !has_log,
               .loaded = data.values};
+    server.disk.replace(data);
+    if (has_log) turn_log_on(server);
   }
 
-  /// A server without a synced log loads its snapshot.
-  void restart_with_log(size_t index) {
-    Server& server = servers_[index];
+  /// The server starts again with its files.
+  void crash(Server& server, bool loses_power) {
     note_redundancy();
     if (server.has_evicted) return restart(server, {});
-    const bool is_older = index == unreliable_ && server.snapshot.marker == server.data.marker;
-    restart(server, is_older || !server.has_log ? server.snapshot : server.data, server.has_log);
+    kit::Disk<Data>& disk = server.disk;
+    disk.on_write(server.data);  // stands for all writes of the process
+    // No log is older than its admission.
+    if (disk.after_power_failure().marker != server.data.marker) disk.sync();
+    loses_power ? disk.on_power_failure() : disk.on_kill();
+    restart(server, disk.after_kill(), server.has_log());
   }
 
   void fail_power() {
     ++group_.counts[kPowerFailures];
     group_.say("the power fails");
-    for (size_t i = 0; i < servers_.size(); ++i) restart_with_log(i);
+    for (Server& server : servers_) crash(server, true);
     for (size_t voter = 0; voter < kVoters; ++voter) start_voter(voter);
   }
 
@@ -550,24 +585,24 @@ class AdmissionWorld {
     note_redundancy();
     Server& server = servers_[index];
     Server& other = servers_[(index + 1 + group_.below(servers_.size() - 1)) % servers_.size()];
-    if (syncs_ && group_.one_in(2))
-      return group_.one_in(4) ? fail_power() : restart_with_log(index);
     // An operator turns the log on again.
-    if (syncs_ && backend_at(server) != nullptr) server.has_log = true;
-    switch (group_.below(15)) {
-      case 0: return restart(server, {});
-      case 1:
-      case 2: return restart(server, server.snapshot);
-      case 3: return restart(server, server.data);
-      case 4:
+    if (syncs_ && backend_at(server) != nullptr) turn_log_on(server);
+    switch (swarm_[group_.below(swarm_.size())]) {
+      case Fault::kKill: return crash(server, false);
+      case Fault::kLosePower: return crash(server, true);
+      case Fault::kPowerFailure: return fail_power();
+      case Fault::kRestartEmpty: return restart(server, {});
+      case Fault::kRestartFromSnapshot: return restart(server, server.disk.last_save());
+      case Fault::kRestartCleanly: return restart(server, server.data);
+      case Fault::kRestartTwo:
         restart(server, server.data);
-        return restart(other, group_.one_in(2) ? other.snapshot : Data());
-      case 5:
+        return restart(other, group_.one_in(2) ? other.disk.last_save() : Data());
+      case Fault::kFlush:
         group_.say("server %zu is flushed", index);
         lose_values(server);
         server.data = {};
         return;
-      case 6:
+      case Fault::kEvict:
         group_.say("server %zu evicts keys", index);
         server.has_evicted = true;
         lose_values(server);
@@ -576,19 +611,19 @@ class AdmissionWorld {
           if (server.has_evicted && !group_.is_calm()) restart(server, {});
         });
         return;
-      case 7:
+      case Fault::kAlias:
         if (has_alias_) return end_alias();
         group_.say("the first address leads to the last server");
         has_alias_ = true;
         group_.after(group_.some_time(10s), [this] { end_alias(); });
         if (group_.one_in(2)) restart(servers_.back(), servers_.back().data);
         return;
-      case 8: return start_voter(group_.below(kVoters));
-      case 9: return group_.cut_off_follower();
-      case 10: return group_.cut_link();
-      case 11: return recover();
-      case 12: return fail_power();
-      default: return group_.change_leader();
+      case Fault::kRestartVoter: return start_voter(group_.below(kVoters));
+      case Fault::kCutOffFollower: return group_.cut_off_follower();
+      case Fault::kCutLink: return group_.cut_link();
+      case Fault::kRecover: return recover();
+      case Fault::kChangeLeader:
+      case Fault::kEnd: return group_.change_leader();
     }
   }
 
@@ -686,7 +721,8 @@ class AdmissionWorld {
   const size_t ticks_per_fault_;
   const bool syncs_;
   const bool is_old_version_;
-  const size_t unreliable_;  // the server whose log may be older after a restart
+  const size_t unreliable_;  // the server whose disk only pretends to sync
+  const std::vector<Fault> swarm_;
   bool has_operator_ = true;
   Values acknowledged_{};
   std::array<std::shared_ptr<ReplicaAdmission>, kVoters> admissions_;

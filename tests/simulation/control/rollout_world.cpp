@@ -22,6 +22,7 @@
 #include "proxy/control/rollout/rollout_runner.h"
 #include "proxy/control/shards/forgery.h"
 #include "tests/simulation/control/worlds.h"
+#include "tests/simulation/kit/swarm.h"
 
 namespace quorate::control_simulation {
 namespace {
@@ -60,12 +61,24 @@ ClusterMap map_of(PoolKind kind) {
   return map;
 }
 
+enum class Strike : uint8_t {
+  kRestart,
+  kStop,
+  kEject,
+  kForge,
+  kCutOffFollower,
+  kCutLink,
+  kChangeLeader,
+  kEnd
+};
+
 class RolloutWorld {
  public:
   explicit RolloutWorld(Group& group)
       : group_(group),
         kind_(static_cast<PoolKind>(group.below(kKindNames.size()))),
-        first_lacks_pool_(group.one_in(5)) {}
+        first_lacks_pool_(group.one_in(5)),
+        swarm_(kit::draw_swarm(kit::kinds_below(Strike::kEnd), group)) {}
 
   std::string describe() const {
     return std::string("rollout, ") + kKindNames[static_cast<size_t>(kind_)] +
@@ -351,17 +364,17 @@ class RolloutWorld {
 
   void strike(size_t index) {
     Server& server = servers_[index];
-    switch (group_.below(10)) {
-      case 0:
+    switch (swarm_[group_.below(swarm_.size())]) {
+      case Strike::kRestart:
         group_.say("server %zu restarts", index);
         ++group_.counts[kRestarts];
         server = {.has_lost_fence = !lies(index)};
         return;
-      case 1:
+      case Strike::kStop:
         group_.say("server %zu stops for a while", index);
         server.down_until = group_.now() + group_.some_time(8s);
         return;
-      case 2:
+      case Strike::kEject:
         if (kind_ == PoolKind::kShard && index == 0) return;
         group_.say("server %zu is ejected, or returns", index);
         return group_.edit([&](ClusterMap& map) {
@@ -371,17 +384,16 @@ class RolloutWorld {
               map.backends, [](const auto& one) { return one.second.state == kEjected; });
           map.backends.at(serial_of(index)).state = has_ejected ? kUp : kEjected;
         });
-      case 3:
+      case Strike::kForge:
         if (!has_migrations() || is_replica(index) || first_lacks_pool_) return;
         group_.say("a client forges the fence of server %zu", index);
         server.fence = kForgedFence;
         server.has_lost_fence = true;
         return;
-      case 4:
-      case 5: return group_.cut_off_follower();
-      case 6:
-      case 7: return group_.cut_link();
-      default: return group_.change_leader();
+      case Strike::kCutOffFollower: return group_.cut_off_follower();
+      case Strike::kCutLink: return group_.cut_link();
+      case Strike::kChangeLeader:
+      case Strike::kEnd: return group_.change_leader();
     }
   }
 
@@ -406,6 +418,7 @@ class RolloutWorld {
   Group& group_;
   const PoolKind kind_;
   const bool first_lacks_pool_;  // the file of the first voter
+  const std::vector<Strike> swarm_;
   std::vector<Server> servers_;
   std::array<Proxy, kVoters> proxies_;
   uint64_t complete_epoch_ = 0;

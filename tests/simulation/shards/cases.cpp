@@ -21,17 +21,14 @@ void CaseWatch::on_commit(const cluster::Pool& next) {
     if (replica.stage == cluster::ReplicaStage::kAwaited && known->fence != 0 &&
         server.refuses_writes())
       site_.scheduler.reach("joined_before_fence");
-    if (before.find_replica(backend) != nullptr) continue;
-    const Elements missing = site_.primary().elements() & written_at_replicas_ & ~server.elements();
-    if (missing.any() && server.view() != 0 && known->has_diverged)
-      site_.scheduler.reach("write_at_demoted_primary");
   }
   for (const cluster::BackendSerial backend : after.unverified) {
+    if (std::ranges::count(before.unverified, backend) != 0 ||
+        !site_.map->backends.contains(backend))
+      continue;
     const Server& server = site_.server_of(site_.map, backend);
-    if (std::ranges::count(before.unverified, backend) == 0 && server.view() == 1 &&
-        !server.is_replica() && server.elements()[kOriginalKeys]) {
+    if (server.view() == 1 && !server.is_replica() && server.elements()[kOriginalKeys])
       site_.scheduler.reach("swap_while_opening");
-    }
   }
 }
 
@@ -45,10 +42,6 @@ void CaseWatch::on_new_term(const cluster::Pool& next) {
   }
 }
 
-void CaseWatch::on_written(const Server& server, size_t element) {
-  if (server.is_replica()) written_at_replicas_.set(element);
-}
-
 void CaseWatch::on_polled(const Server& server) {
   const cluster::BackendSerial target = shard_in(site_.map).failover_target;
   if (target != cluster::BackendSerial{} && &server == &site_.primary() && server.is_replica() &&
@@ -59,14 +52,9 @@ void CaseWatch::on_polled(const Server& server) {
 
 void CaseWatch::on_command(const Server& server, const failover::ServerCommand& command,
                            bool is_overtaken) {
-  const auto* set = std::get_if<failover::SetLimits>(&command.action);
-  if (set == nullptr) return;
-  if (!is_overtaken) {
-    if (server.is_switching_over() && server.refuses_writes() && &server != &site_.primary())
-      site_.scheduler.reach("held_writes_after_switchover");
-  } else if (server.refuses_writes() && set->limits.min_replicas != Server::kNoWrites &&
-             managed(server) != nullptr && managed(server)->fence != 0) {
-    site_.scheduler.reach("late_limits_of_former_leader");
+  if (!is_overtaken && std::holds_alternative<failover::SetLimits>(command.action) &&
+      server.is_switching_over() && server.refuses_writes() && &server != &site_.primary()) {
+    site_.scheduler.reach("held_writes_after_switchover");
   }
 }
 

@@ -16,7 +16,6 @@ class CaseWatch {
 
   /// Takes a change of the pool. The site still has the map before it.
   void on_commit(const cluster::Pool& next);
-  void on_written(const Server& server, size_t element);
   void on_polled(const Server& server);
   /// Takes a command that has arrived, after the server has run it or its WATCH has stopped it.
   void on_command(const Server& server, const failover::ServerCommand& command, bool is_overtaken);
@@ -29,7 +28,6 @@ class CaseWatch {
   const cluster::ManagedServer* managed(const Server& server) const;
 
   Site& site_;
-  Elements written_at_replicas_;
 };
 
 }  // namespace quorate::shard_simulation

@@ -5,6 +5,8 @@
 #include <utility>
 #include <variant>
 
+#include "consensus/cluster/failover_mutation.h"
+
 namespace quorate::shard_simulation {
 namespace {
 
@@ -12,8 +14,18 @@ using failover::CommandEnd;
 
 constexpr Duration kRequestTimeout = 1s;
 constexpr std::array<const char*, std::variant_size_v<failover::ServerAction>> kActionNames = {
-    "write view", "set limits", "invite",       "replicaof",        "lock", "detach", "failover to",
-    "abort",      "release",    "kill clients", "set diskless load"};
+    "write view",
+    "set limits",
+    "invite",
+    "replicaof",
+    "lock",
+    "detach",
+    "failover to",
+    "abort",
+    "release",
+    "kill clients",
+    "set diskless load",
+    "rewrite config"};
 
 bool changes_role_or_mark(const failover::ServerAction& action) {
   return std::holds_alternative<failover::WriteView>(action) ||
@@ -55,7 +67,7 @@ void Leader::hear(Duration delay, Action action) {
 
 void Leader::step() {
   failover::Failover::Output output = failover_.step(*map_, scheduler_.now());
-  for (const cluster::BackendSerial backend : output.finished) current_.erase(backend);
+  for (const cluster::BackendSerial backend : output.finished) forget(backend);
   for (failover::ServerRequest& request : output.requests) send(std::move(request));
   for (failover::ShardProposal& proposal : output.proposals) propose(std::move(proposal));
   if (output.wake <= scheduler_.now()) scheduler_.violate("failover wants to run without a pause");
@@ -77,7 +89,9 @@ void Leader::propose(failover::ShardProposal proposal) {
   }
   // A former leader's proposal may reach its successor. An answer may be lost.
   const Duration delay = is_former_ ? scheduler_.between(1ms, 500ms) : scheduler_.between(1ms, 8ms);
+  is_proposing_ = true;
   scheduler_.after(delay, [this, map = map_, proposal = std::move(proposal)] {
+    is_proposing_ = false;
     const auto refusal = cluster::validate(*site_.map, proposal.change);
     if (refusal && map == site_.map) {
       scheduler_.violate("the map refuses a proposal: " + refusal->text);
@@ -99,9 +113,11 @@ void Leader::send(failover::ServerRequest request) {
         failover_.on_command_end(ticket, CommandEnd::kOvertaken, {}, scheduler_.now());
       });
     }
-    connection = &connections_.emplace_back(Connection{server, server.process()});
+    connection = &connections_.emplace_back(
+        Connection{server, server.process(), {map_->generation, number_}});
   }
   connection->ticket = request.ticket;
+  progress_.at(server.number()).command = command != nullptr ? 1 + command->action.index() : 0;
   Server* named = nullptr;
   if (command != nullptr) {
     if (const auto* action = std::get_if<failover::ReplicaOf>(&command->action)) {
@@ -116,6 +132,35 @@ void Leader::send(failover::ServerRequest request) {
                    [this, to = connection, request = std::move(request), named, deadline] {
                      arrive(*to, request, named, deadline);
                    });
+}
+
+void Leader::kill_earlier_connections(Connection& connection) {
+  if (!std::exchange(connection.is_named, true)) {
+    site_.named_connections.push_back(&connection);
+    hear({}, [this, ticket = connection.ticket] { failover_.on_connected(ticket); });
+  }
+  // These two faults matter only at a server that denies CLIENT LIST.
+  if (connection.server.denies_client_list() ||
+      cluster::mutated(cluster::ShardMutation::kCommandWithoutCondition) ||
+      cluster::mutated(cluster::ShardMutation::kRewriteViewAtOnce)) {
+    return;
+  }
+  connection.is_fenced = true;
+  std::erase_if(site_.named_connections, [&](Connection* other) {
+    other->is_killed =
+        &other->server == &connection.server &&
+        (other->term < connection.term || (other->term == connection.term && !other->is_open));
+    return other->is_killed;
+  });
+}
+
+void Leader::forget(cluster::BackendSerial backend) {
+  const auto forgotten = current_.extract(backend);
+  if (!forgotten || forgotten.mapped() == nullptr) return;
+  forgotten.mapped()->is_open = false;
+  for (const auto& [serial, other] : current_) {
+    if (other != nullptr && &other->server == &forgotten.mapped()->server) other->is_fenced = false;
+  }
 }
 
 void Leader::end_unanswered(Connection& connection, bool is_poll, Duration delay) {
@@ -143,13 +188,16 @@ void Leader::arrive(Connection& connection, const failover::ServerRequest& reque
   if (open > scheduler_.now()) {
     if (open > deadline) end_unanswered(connection, poll != nullptr, deadline - scheduler_.now());
     if (poll != nullptr && !connection.is_open) return;
-    return scheduler_.at(open,
+    // TCP sends lost bytes again after a growing pause, so a new connection can overtake them.
+    return scheduler_.at(connection.is_open ? open : open + scheduler_.between({}, 2s),
                          [=, this, &connection] { arrive(connection, request, named, deadline); });
   }
-  if (server.process() == 0 || server.process() != connection.process) {
+  if (poll != nullptr) ++progress_.at(server.number()).polls;
+  if (server.process() == 0 || server.process() != connection.process || connection.is_killed) {
     return end_unanswered(connection, poll != nullptr, scheduler_.latency());
   }
   if (poll != nullptr) {
+    if (!connection.is_fenced) kill_earlier_connections(connection);
     connection.watched = server.touches();
     site_.cases.on_polled(server);
     if (poll->publishes) server.publish(Entry::kNobody, {});
@@ -162,7 +210,13 @@ void Leader::arrive(Connection& connection, const failover::ServerRequest& reque
       connection.watched != server.touches() && is_conditional(command->action);
   if (is_of_older_generation_ && !is_overtaken && changes_role_or_mark(command->action))
     scheduler_.violate("an older generation takes a server back");
+  const auto is_later = [&](const Connection* other) {
+    return &other->server == &server && other->is_fenced && other->term > connection.term;
+  };
+  if (!is_of_older_generation_ && std::ranges::any_of(site_.named_connections, is_later))
+    scheduler_.violate("a former leader's command runs after a poll of its successor");
   const std::string error = is_overtaken ? "" : server.obey(*command, named);
+  if (command->min_replicas != 0) server.set_min_replicas(command->min_replicas);  // behind EXEC
   if (is_overtaken) scheduler_.count(kOvertakenCommands);
   if (is_former_) scheduler_.count(kFormerLeadersCommands);
   scheduler_.say("leader %zu to server %zu: %s %s (view %u)", number_, server.number(),

@@ -2,6 +2,7 @@
 // A former leader keeps its old map, and goes on sending commands until it is stopped.
 #pragma once
 
+#include <array>
 #include <deque>
 #include <map>
 #include <memory>
@@ -22,18 +23,23 @@ class Leader {
   /// What the leader has sent may still arrive.
   void stop() { is_stopped_ = true; }
   void freeze(Instant until) { frozen_until_ = until; }
-  void cut(const Server& server, Instant until) { cut_until_[server.number()] = until; }
+  void cut(const Server& server, Instant until) {
+    site_.cut_from_leader_until[&server] = std::max(site_.cut_from_leader_until[&server], until);
+    cut_until_[server.number()] = until;
+  }
   failover::ServerReport report_of(cluster::BackendSerial backend) const {
     return failover_.report_of(*map_, backend);
   }
 
  private:
-  struct Connection {
-    Server& server;
-    uint64_t process;
-    uint64_t watched = 0;  // the server's touches at the last WATCH
-    failover::Ticket ticket{};
-    bool is_open = true;
+  friend class PathRun;
+
+  using Connection = LeaderConnection;
+
+  /// Only the digest of a state reads this (state_digest.cpp).
+  struct Progress {
+    size_t command = 0;  // 1 + the index of the last request's action; 0 for a poll
+    uint64_t polls = 0;  // that have arrived
   };
 
   void step();
@@ -43,6 +49,9 @@ class Leader {
   void send(failover::ServerRequest request);
   void arrive(Connection& connection, const failover::ServerRequest& request, Server* named,
               Instant deadline);
+  /// Does what ServerRequests does before a poll.
+  void kill_earlier_connections(Connection& connection);
+  void forget(cluster::BackendSerial backend);
   void end_unanswered(Connection& connection, bool is_poll, Duration delay);
 
   Site& site_;
@@ -53,6 +62,8 @@ class Leader {
   std::deque<Connection> connections_;
   std::map<cluster::BackendSerial, Connection*> current_;
   std::vector<Instant> cut_until_;
+  std::array<Progress, cluster::kMaxShardServers> progress_{};  // by server
+  bool is_proposing_ = false;
   Instant frozen_until_{};
   Instant wake_ = base::kNever;
   bool is_of_older_generation_ = false;

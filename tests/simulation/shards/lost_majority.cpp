@@ -16,6 +16,7 @@ constexpr Duration kTimeToMark = 15s;
 void World::lose_majority() {
   repair();
   if (!scheduler_.violation().empty()) return;
+  if (site_.mode() == cluster::Consistency::kNone) return recover();
   if (scheduler_.one_in(6)) return prove_calm_recovery();
   const Map earlier = site_.map;
   Server& survivor = *site_.servers[scheduler_.below(server_count_)];
@@ -33,10 +34,8 @@ void World::lose_majority() {
     if (server == &survivor && !scheduler_.one_in(4)) continue;
     if (server != &survivor && scheduler_.one_in(3)) continue;
     if (!scheduler_.one_in(4)) server->save();
-    // No file may have the original keys.
-    site_.oracle.forget_original();
     server->kill();
-    scheduler_.after(scheduler_.between(60ms, kLongestAbsence), [server] { server->start(true); });
+    start_at(*server, scheduler_.now() + scheduler_.between(60ms, kLongestAbsence), true);
     if (scheduler_.one_in(4)) untouched = server;
   }
   recover_by_force(earlier);
@@ -65,13 +64,17 @@ void World::prove_calm_recovery() {
 
 void World::run_older_generation(const Map& lost, const Server* untouched) {
   const auto has_new_mark = [this](const Server* server) {
-    return server->mark() && generation_of(*server->mark()) == site_.map->generation;
+    return !server->mark() || server->stored_mark().is_forged ||
+           generation_of(*server->mark()) == site_.map->generation;
   };
   const auto is_marked = [&](const Server* server) {
     return server == untouched || server == site_.servers.back() || has_new_mark(server);
   };
-  for (Duration left = kTimeToMark; !std::ranges::all_of(site_.servers, is_marked); left -= 50ms) {
+  for (Duration left = kTimeToMark;
+       shard_in(site_.map).is_recovering() || !std::ranges::all_of(site_.servers, is_marked);
+       left -= 50ms) {
     if (left <= 0s) return scheduler_.violate("a server keeps the mark of an older generation");
+    act_on_join_refusals(false);
     scheduler_.run_for(50ms);
   }
   // A restart takes the claim, so only the mark is left.

@@ -2,26 +2,29 @@
 // failing Redis servers, former leaders and proxies with old plans. See ../kit/seeds.h for its
 // options.
 //
-//   --mix NAME     only worlds of this family (mix.h); otherwise the seed chooses
+//   --mix NAME     a named mix of faults (mix.h); otherwise the seed draws its own
 //   --version N    the cluster version; otherwise the newest
+//   --search ...   bounded model checking instead of seeds (search.h)
 #include <algorithm>
 #include <string>
 
 #include "consensus/base/text.h"
 #include "tests/simulation/kit/seeds.h"
+#include "tests/simulation/shards/search.h"
 #include "tests/simulation/shards/world.h"
 
 int main(int argc, char** argv) {
   using namespace quorate;                    // NOLINT
   using namespace quorate::shard_simulation;  // NOLINT
+  if (argc > 1 && argv[1] == std::string_view("--search")) return search({argv + 2, argv + argc});
   const Mix* chosen = nullptr;
   cluster::ClusterVersion version = cluster::kNewestClusterVersion;
   kit::Simulation simulation{.names = kCountNames, .repeat = "make sim NAME=shards"};
   simulation.options = " [--mix NAME] [--version N]";
   simulation.run = [&](uint64_t seed, bool is_verbose) {
     Scheduler scheduler(seed, is_verbose);
-    World world(scheduler, chosen != nullptr ? *chosen : all_mixes()[seed % all_mixes().size()],
-                version);
+    const Mix mix = chosen != nullptr ? *chosen : draw_mix(seed, version < 4);
+    World world(scheduler, mix, version);
     world.run();
     return kit::Outcome{world.setting(),
                         scheduler.violation(),
@@ -36,14 +39,9 @@ int main(int argc, char** argv) {
       return took_value = version >= 3 && version <= cluster::kNewestClusterVersion;
     }
     if (option != "--mix" || value == nullptr) return false;
-    const auto found = std::ranges::find(all_mixes(), value, &Mix::name);
-    chosen = found != all_mixes().end() ? &*found : &mix_of_modes();
-    if (value == mix_of_tampering().name) chosen = &mix_of_tampering();
-    if (value == mix_of_recoveries().name) chosen = &mix_of_recoveries();
-    if (value == mix_of_deadly_requests().name) chosen = &mix_of_deadly_requests();
-    if (value == mix_of_power_failures().name) chosen = &mix_of_power_failures();
-    if (value == mix_of_copies().name) chosen = &mix_of_copies();
-    if (chosen->name != value) return false;
+    const auto found = std::ranges::find(named_mixes(), value, &Mix::name);
+    if (found == named_mixes().end()) return false;
+    chosen = &*found;
     simulation.repeat += " MIX=" + std::string(value);
     return took_value = true;
   };

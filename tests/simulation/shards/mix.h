@@ -1,11 +1,15 @@
-// Mix: a family of worlds. A rare mistake needs a world with many faults of a few kinds, so each
-// mix names its faults, and a fault that is named twice is twice as likely.
+// Mix: the kinds of faults in a world. A kind that is named twice is twice as likely.
+//
+// Each seed draws its own mix from all kinds (kit/swarm.h). A named mix only
+// shortens the search for a planted fault or a pinned seed.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <string_view>
 #include <vector>
 
+#include "tests/simulation/kit/swarm.h"
 #include "tests/simulation/shards/scheduler.h"
 
 namespace quorate::shard_simulation {
@@ -42,7 +46,7 @@ enum class Fault : uint8_t {
   kDelayRequests,  ///< the network holds a proxy's requests for seconds, also after it has closed
   kHideResync,     ///< a write reaches a replica by a full resync that its proxy does not learn of
   kNameLaggingPrimary,  ///< an operator names a replica that still receives writes
-  kDenyClientList,      ///< for a while, no server can be fenced
+  kDenyClientList,      ///< for a while, no server lists its clients
   kDeadlyRequest,       ///< a client sends a request that kills each server that runs it
   kSwapWithNeighbour,   ///< a server of another shard has the address for a while
   kSwapInShard,         ///< two servers restart at each other's address
@@ -61,6 +65,7 @@ enum class Fault : uint8_t {
   kPowerFailure,     ///< all servers and proxies; the servers boot in any order, with their files
   kLoseMajority,     ///< a forced recovery from an old map; later the older generation runs again
   kRecover,          ///< after a failover the group goes back to the map before it
+  kEnd,
 };
 
 inline const char* to_string(Fault fault) {
@@ -114,7 +119,7 @@ inline const char* to_string(Fault fault) {
                                         "power failure",
                                         "lose majority",
                                         "recover"};
-  static_assert(kNames.size() == static_cast<size_t>(Fault::kRecover) + 1);
+  static_assert(kNames.size() == static_cast<size_t>(Fault::kEnd));
   return kNames.at(static_cast<size_t>(fault));
 }
 
@@ -125,9 +130,12 @@ struct Mix {
   size_t max_servers = 3;
   /// The shard has time to repair after each fault. No write may be lost, and a failover is timed.
   bool is_one_at_a_time = false;
+  bool always_appends = false;  ///< otherwise the seed chooses whether servers have logs
+
+  bool has(Fault fault) const { return std::ranges::count(faults, fault) != 0; }
 };
 
-inline const std::vector<Mix>& all_mixes() {
+inline const std::vector<Mix>& named_mixes() {
   using enum Fault;
   static const std::vector<Mix> mixes = {
       {"storm",
@@ -198,69 +206,47 @@ inline const std::vector<Mix>& all_mixes() {
        {kEjectPrimary, kEjectPrimary, kEjectPrimary, kKillPrimary, kDelayRequests, kCutLink,
         kBreakLink, kLoseLink, kLoseFeeds, kDeafenProxy, kHideResync, kNameLaggingPrimary,
         kLoadUsers}},
+      {"deadly",
+       {kDeadlyRequest, kDeadlyRequest, kDeadlyRequest, kEjectPrimary, kBreakLink, kLoseLink,
+        kLoseFeeds, kDeafenProxy, kKillLeader}},
+      {"modes",
+       {kChangeMode, kChangeMode, kChangeMode, kReplicaOfStranger, kReplicaOfStranger, kReplace,
+        kDrain, kKillPrimary, kSave, kFillDisk, kGiveUpPrimary, kKillLeader, kBreakLink,
+        kMissFence}},
+      {"power",
+       {kPowerFailure, kPowerFailure, kPowerFailure, kSave, kBreakLink, kCutLink, kKillPrimary,
+        kEjectPrimary, kDrain, kKillLeader}},
+      {"copies",
+       {kOutliveReplicas, kOutliveReplicas, kCutLink, kCutLink, kBreakLink, kKill, kKillPrimary,
+        kEjectPrimary, kFreeze, kDrain, kReplace, kDeafenProxy, kLoseLink, kDeposeLeader,
+        kChangeMode},
+       2,
+       4},
+      {"recover",
+       {kLoseMajority, kLoseMajority, kSave, kBreakLink, kKillPrimary, kEjectPrimary, kKillLeader}},
+      {"tampering",
+       {kBreakReplicas, kBreakReplicas,   kBreakReplicas,  kBreakReplicas, kKeepBreakingReplicas,
+        kForgeMark,     kForgeMark,       kForgeMark,      kForgeMark,     kForgeMark,
+        kKillPrimary,   kKillPrimary,     kKillPrimary,    kKill,          kEjectPrimary,
+        kKillLeader,    kDeposeLeader,    kDrain,          kSave,          kBreakLink,
+        kChangeMode,    kOutliveSnapshot, kOutliveSnapshot}},
   };
   return mixes;
 }
 
-/// A client kills servers with its requests. Only `--mix` chooses this mix.
-inline const Mix& mix_of_deadly_requests() {
+/// Returns the mix of `seed`. In one world of twelve, the faults come one at a time.
+inline Mix draw_mix(uint64_t seed, bool is_before_version_4 = false) {
   using enum Fault;
-  static const Mix mix = {"deadly",
-                          {kDeadlyRequest, kDeadlyRequest, kDeadlyRequest, kEjectPrimary,
-                           kBreakLink, kLoseLink, kLoseFeeds, kDeafenProxy, kKillLeader}};
-  return mix;
-}
-
-/// Failures interrupt the changes of the consistency. Only `--mix` chooses this mix.
-inline const Mix& mix_of_modes() {
-  using enum Fault;
-  static const Mix mix = {"modes",
-                          {kChangeMode, kChangeMode, kChangeMode, kReplicaOfStranger,
-                           kReplicaOfStranger, kReplace, kDrain, kKillPrimary, kSave, kFillDisk,
-                           kGiveUpPrimary, kKillLeader, kBreakLink, kMissFence}};
-  return mix;
-}
-
-/// The whole site loses power. Only `--mix` chooses this mix.
-inline const Mix& mix_of_power_failures() {
-  using enum Fault;
-  static const Mix mix = {"power",
-                          {kPowerFailure, kPowerFailure, kPowerFailure, kSave, kBreakLink, kCutLink,
-                           kKillPrimary, kEjectPrimary, kDrain, kKillLeader}};
-  return mix;
-}
-
-/// Shards fall below their min_copies. Only `--mix` chooses this mix.
-inline const Mix& mix_of_copies() {
-  using enum Fault;
-  static const Mix mix = {"copies",
-                          {kOutliveReplicas, kOutliveReplicas, kCutLink, kCutLink, kBreakLink,
-                           kKill, kKillPrimary, kEjectPrimary, kFreeze, kDrain, kReplace,
-                           kDeafenProxy, kLoseLink, kDeposeLeader, kChangeMode},
-                          2,
-                          4};
-  return mix;
-}
-
-/// `member recover` goes on with an old map. Only `--mix` chooses this mix.
-inline const Mix& mix_of_recoveries() {
-  using enum Fault;
-  static const Mix mix = {
-      "recover",
-      {kLoseMajority, kLoseMajority, kSave, kBreakLink, kKillPrimary, kEjectPrimary, kKillLeader}};
-  return mix;
-}
-
-/// A client breaks replicas and forges marks. Only `--mix` chooses this mix.
-inline const Mix& mix_of_tampering() {
-  using enum Fault;
-  static const Mix mix = {
-      "tampering",
-      {kBreakReplicas, kBreakReplicas,   kBreakReplicas,  kBreakReplicas, kKeepBreakingReplicas,
-       kForgeMark,     kForgeMark,       kForgeMark,      kForgeMark,     kForgeMark,
-       kKillPrimary,   kKillPrimary,     kKillPrimary,    kKill,          kEjectPrimary,
-       kKillLeader,    kDeposeLeader,    kDrain,          kSave,          kBreakLink,
-       kChangeMode,    kOutliveSnapshot, kOutliveSnapshot}};
+  base::Random random(~seed);
+  if (random.below(12) == 0 && !is_before_version_4)
+    return *std::ranges::find(named_mixes(), "single", &Mix::name);
+  std::vector<Fault> kinds = kit::kinds_below(kEnd);
+  // Older cluster versions promise nothing for the last kinds.
+  if (is_before_version_4) kinds.resize(static_cast<size_t>(kMissFence));
+  Mix mix{"swarm", kit::draw_swarm(kinds, random), 2, 4};
+  // Most mistakes show only when the primary changes.
+  for (uint64_t i = random.below(2 + mix.faults.size() / 2); i > 0; --i)
+    mix.faults.push_back(random.below(2) == 0 ? kKillPrimary : kEjectPrimary);
   return mix;
 }
 

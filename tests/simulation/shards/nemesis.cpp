@@ -13,6 +13,7 @@ Duration World::fault_length() {
 
 void World::strike(Fault fault) {
   if (!scheduler_.violation().empty()) return;
+  struck_.push_back(fault);
   const Instant until = scheduler_.now() + fault_length();
   faults_end_ = std::max(faults_end_, until);
   const bool is_at_primary = fault == Fault::kKillPrimary || fault == Fault::kEjectPrimary ||
@@ -55,7 +56,7 @@ void World::strike(Fault fault) {
     case Fault::kDenyClientList:
       faults_end_ = std::max(faults_end_, until + 3s);
       for (Server* one : site_.servers) one->deny_client_list(until + 3s);
-      return site_.oracle.excuse_doubles();
+      return;
     case Fault::kCutLinkOfJoiner: return ambush_joiner(server);
     case Fault::kOutliveReplicas: return outlive_replicas();
     case Fault::kKillUnseen: return kill_unseen(server);
@@ -88,18 +89,9 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
     case Fault::kKill:
     case Fault::kKillPrimary:
       if (server.is_neighbour()) return;
-      // The group has seen this server empty, and does not expect keys from its file.
-      if (!server.elements()[kOriginalKeys] && server.saved_elements()[kOriginalKeys] &&
-          &server != &site_.primary() && !site_.primary().elements()[kOriginalKeys]) {
-        site_.oracle.forget_original();
-      }
       server.kill();
-      scheduler_.at(until, [this, &server] {
-        const bool with_file = scheduler_.one_in(2);
-        scheduler_.say("server %zu starts %s", server.number(),
-                       with_file ? "with its file" : "empty");
-        server.start(with_file);
-      });
+      scheduler_.at(until,
+                    [this, &server] { start_at(server, scheduler_.now(), scheduler_.one_in(2)); });
       if (mix_.is_one_at_a_time && &server == &site_.primary()) time_failover();
       return;
     case Fault::kUpgrade: server.install(808); return strike_server(Fault::kKill, server, until);
@@ -120,6 +112,7 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
     case Fault::kCutLink: return server.cut(until);
     case Fault::kBreakLink: return server.break_link();
     case Fault::kEjectPrimary:
+      if (site_.backend_of(server) == nullptr) return;
       health_[server.number()] = {2, until};
       site_.commit(cluster::EjectBackend{site_.backend_of(server)->serial,
                                          cluster::Cause::kEvidence,
@@ -127,8 +120,7 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
                                          {cluster::MemberId{1}}});
       return;
     case Fault::kEvictView:
-      // Nobody can know a view of another group that is gone before the first poll.
-      if (shard_in(site_.map).is_open() && !server.is_neighbour()) server.evict_view();
+      if (!server.is_neighbour()) server.evict_view();
       return;
     case Fault::kFillDisk: return server.fill_disk(until);
     case Fault::kSave: return server.save();
@@ -137,19 +129,10 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
       may_keep_settings_ = true;
       return server.rewrite_config();
     case Fault::kLoadUsers: return server.load_users();
-    case Fault::kReplicaOfNoOne:
-      // The leader may never see that the primary has been a replica.
-      if (&server == &site_.primary() && server.is_replica()) site_.oracle.excuse_all();
-      site_.cases.on_detaching(server);
-      return server.replicate(nullptr);
+    case Fault::kReplicaOfNoOne: site_.cases.on_detaching(server); return server.replicate(nullptr);
     case Fault::kReplicaOfStranger:
-      // The group does not open a shard whose first server is a stranger's replica.
-      if (!shard_in(site_.map).is_open()) return;
-      site_.oracle.forget_original();
-      site_.oracle.protect(nullptr);
       // A replica that is detached twice cannot show any more where its data is from.
       if (!server.is_replica() && &server != &site_.primary()) server.spoil();
-      if (server.is_spoiled()) site_.oracle.excuse_all();
       site_.review();
       return server.replicate(site_.servers.back());
     default: ASSERT(false);
@@ -161,8 +144,6 @@ void World::strike_leader(Fault fault, const Server& server, Instant until) {
   if (fault == Fault::kFreezeLeader) return leader.freeze(until);
   if (fault == Fault::kCutLeader) return leader.cut(server, until);
   leader.depose();
-  // A release need not change the mark, so a late SetLimits may still pass.
-  may_keep_settings_ = may_keep_settings_ || fault == Fault::kDeposeLeader;
   if (fault == Fault::kKillLeader) leader.stop();
   if (scheduler_.one_in(2)) leader.freeze(scheduler_.now() + (until - scheduler_.now()) * 3 / 4);
   scheduler_.at(until, [&leader] { leader.stop(); });
@@ -189,9 +170,7 @@ void World::drain(const Server& server, Instant until, bool replaces) {
       site_.commit(cluster::ReadyBackend{serial, cluster::Cause::kOperator});
       return;
     }
-    // The operator has given up whatever only this server had.
-    site_.oracle.forget_original();
-    written_outside_.erase(&server);
+    if (site_.map->cluster_version < 4) written_outside_.erase(&server);
     const Instant back = scheduler_.now() + fault_length();
     faults_end_ = std::max(faults_end_, back);
     scheduler_.at(back, [this, &server] {
@@ -269,7 +248,9 @@ void World::outlive_replicas() {
   }
   scheduler_.run_for(2s);
   strike_server(Fault::kKillPrimary, site_.primary(), scheduler_.now() + 1500ms);
-  if (!is_calm || before.min_copies < 2) return;
+  if (!is_calm || before.min_copies < 2 ||
+      std::ranges::count(site_.servers, 0U, &Server::priority) != 0)
+    return;
   scheduler_.run_for(1200ms);
   if (shard_in(site_.map).since == before.since)
     scheduler_.violate("a shard waits for its primary, although a replica has all writes");
@@ -284,7 +265,8 @@ void World::kill_failover_target() {
   if (!site_.commit(cluster::DrainBackend{serial})) return;
   for (Duration waited{}; waited < 1s && !primary.is_replica(); waited += 100us)
     scheduler_.run_for(100us);
-  if (primary.poll().is_switching_over) {
+  if (primary.poll().is_switching_over &&
+      shard_in(site_.map).failover_target != cluster::BackendSerial{}) {
     faults_end_ = std::max(faults_end_, scheduler_.now() + 5s);
     strike_server(Fault::kKill, site_.server_of(site_.map, shard_in(site_.map).failover_target),
                   faults_end_);
@@ -299,8 +281,6 @@ void World::give_up_primary(const Server& successor) {
   const cluster::Backend* backend = site_.backend_of(successor);
   cluster::Shard next = shard_in(site_.map);
   if (backend == nullptr || &successor == &site_.primary() || !next.is_open()) return;
-  site_.oracle.forget_original();
-  site_.oracle.protect(nullptr);
   next.primary = {backend->serial};
   next.replicas.clear();
   next.failover_target = {};
@@ -312,6 +292,16 @@ void World::restart(Server& server) {
   server.save();
   server.kill();
   server.start(true);
+}
+
+void World::start_at(Server& server, Instant when, bool with_file) {
+  if (when > scheduler_.now()) {
+    faults_end_ = std::max(faults_end_, when);
+    return scheduler_.at(when, [=, this, &server] { start_at(server, when, with_file); });
+  }
+  if (server.process() != 0) return;
+  scheduler_.say("server %zu starts %s", server.number(), with_file ? "with its file" : "empty");
+  server.start(with_file);
 }
 
 void World::swap_addresses(Server& server, Server* other, Instant until) {
@@ -331,8 +321,6 @@ void World::swap_addresses(Server& server, Server* other, Instant until) {
     other->start(true);
     return server.start(true);
   }
-  // The group cannot see the keys that this server takes away.
-  site_.oracle.forget_original();
   server.swap_with_neighbour();
   server.start(true);
   scheduler_.at(until, [&server] {
@@ -348,6 +336,7 @@ void World::drain_for_long() {
   faults_end_ = std::max(faults_end_, until);
   drain(server, until, false);
   scheduler_.run_for(scheduler_.between(2s, 4s));
+  if (site_.backend_of(server) == nullptr) return;
   const cluster::ManagedServer* known =
       shard_in(site_.map).find_managed(site_.backend_of(server)->serial);
   if (known == nullptr || !known->released.is_set || !has_shard_replicas(site_.mode())) return;
@@ -424,6 +413,12 @@ void World::recover_by_force(const Map& earlier) {
   for (Proxy& proxy : proxies_) proxy.freeze(scheduler_.now() + 50ms);
   scheduler_.run_for(50ms);
   for (Proxy& proxy : proxies_) proxy.restart();
+  // The old map may not know a server's own settings.
+  for (const cluster::ManagedServer& one : shard_in(site_.map).managed) {
+    const cluster::ManagedServer* known = shard_in(earlier).find_managed(one.server.backend);
+    if (known == nullptr || known->own_diskless_load != one.own_diskless_load)
+      may_keep_settings_ = true;
+  }
   site_.recover(earlier);
   elect();
 }

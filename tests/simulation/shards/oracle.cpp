@@ -20,20 +20,17 @@ void Oracle::judge_early_read(uint32_t since, const Elements& before, const Elem
 }
 
 void Oracle::judge_emptying(const Server& server, const Server& source) {
-  if (&server == protected_ && server.elements()[kForeignKeys]) {
+  if (&server == protected_ && !server.is_spoiled() && server.elements()[kForeignKeys] &&
+      !source.elements()[kForeignKeys]) {
     scheduler_.violate("a join has deleted a stranger's keys");
   }
   if (guards_original_ && server.elements()[kOriginalKeys] && !source.elements()[kOriginalKeys]) {
     scheduler_.violate("a primary that came back empty has emptied a server that had the data");
   }
-  // The group cannot see keys that are left only in a file, and a real resync replaces that file.
-  if (server.saved_elements()[kOriginalKeys] && !source.elements()[kOriginalKeys])
-    forget_original();
 }
 
 void Oracle::judge_primary(const Server& primary) {
-  if ((primary.doubled() & resent_ & ~may_be_doubled_).any())
-    scheduler_.violate("a write was applied twice");
+  if ((primary.doubled() & resent_).any()) scheduler_.violate("a write was applied twice");
   if (has_guarantee_ && !includes(primary.elements(), shown_)) {
     scheduler_.violate("the primary lacks what was acknowledged or read");
   }
@@ -70,7 +67,6 @@ void Oracle::judge_acknowledged(const Server& primary) {
 }
 
 void Oracle::note_cover(bool is_covered, uint32_t since, const Server& primary) {
-  if (!is_covered || !has_guarantee_) may_be_doubled_ |= resent_;
   if (!is_covered) {
     if (has_guarantee_)
       scheduler_.say("no server of primary term %u is left that must have all writes", since);

@@ -8,12 +8,12 @@
 //
 // The guarantee holds while the map's primary, or a replica that is in sync or eligible, is the
 // living process that the map names. After a moment without such a server it holds again from the
-// next primary term on. While it holds, no write is applied twice.
+// next primary term on. No write is ever applied twice.
 //
 // In `async` and `all`, and whatever map its proxy had: each acknowledged write is at the primary
 // in the end, or the record of a loss admits that it may be lost. A record admits what the new
-// primary lacked, and what the former primary took until it was read back. The callers of excuse()
-// name the known exceptions.
+// primary lacked, and what the former primary took until it was read back. docs/internals/shards.md
+// lists all that the checks excuse.
 #pragma once
 
 #include <map>
@@ -39,11 +39,7 @@ class Oracle {
   void judge_primary(const Server& primary);
 
   void note_written(const Server& server, size_t element);
-  /// `since` names the primary term of the first attempt.
-  void note_resent(size_t element, uint32_t since) {
-    resent_.set(element);
-    if (!has_guarantee_ || since < judged_from_) may_be_doubled_.set(element);
-  }
+  void note_resent(size_t element) { resent_.set(element); }
   /// `none` may lose any write without a record. The promise begins again for what the primary has
   /// when the map names its process.
   void promise_nothing() { unrecorded_ |= written_; }
@@ -55,10 +51,8 @@ class Oracle {
                    const Server& primary);
   /// The write may be lost, for a reason that the caller names.
   void excuse(size_t element) { admitted_.set(element); }
-  /// An operator has destroyed data in a way that the cluster cannot see.
-  void excuse_all() { admitted_ |= written_; }
-  /// A first attempt may reach a former primary that cannot be fenced.
-  void excuse_doubles() { may_be_doubled_.set(); }
+  /// An operator deletes what this process has taken.
+  void note_given_up(const Server& server) { admitted_ |= written_at_[server.run_id()]; }
   bool is_admitted(size_t element) const { return admitted_[element]; }
   void judge_acknowledged(const Server& primary);
 
@@ -78,7 +72,6 @@ class Oracle {
   Elements unrecorded_;
   Elements admitted_;
   Elements resent_;
-  Elements may_be_doubled_;
   std::map<std::string, Elements> written_at_;  // by run_id
   bool has_guarantee_ = true;
   uint32_t broken_in_ = 0;    // the last primary term without the guarantee

@@ -14,20 +14,30 @@ constexpr Duration kLongestBoot = 3s;
 }  // namespace
 
 void World::fail_power() {
-  scheduler_.run_for(std::max<Duration>(faults_end_ - scheduler_.now(), {}));
-  for (size_t i = 0; i < 2 * server_count_; ++i) {
+  const bool is_alone = !scheduler_.one_in(3);
+  if (is_alone) await_calm();
+  for (size_t i = 0; is_alone && i < 2 * server_count_; ++i) {
     site_.servers[scheduler_.below(server_count_)]->save();
     scheduler_.run_for(scheduler_.between({}, 150ms));
   }
   const cluster::Shard& shard = shard_in(site_.map);
-  if (!shard.is_open() || shard.is_fencing || !site_.oracle.has_guarantee()) return;
+  const bool may_wait_for_priority = std::ranges::count(site_.servers, 0U, &Server::priority) != 0;
+  if (!is_alone || may_wait_for_priority || site_.mode() != cluster::Consistency::kAll ||
+      !shard.is_open() || pool_in(site_.map).spec.is_becoming_none || shard.is_fencing ||
+      !site_.oracle.has_guarantee()) {
+    // Only the oracle judges these.
+    for (Server* server : cut_power())
+      start_at(*server, scheduler_.now() + scheduler_.between(1ms, kLongestBoot), true);
+    return;
+  }
   const bool was_healthy = flaw() == nullptr;
   // An earlier power failure may have taken acknowledged writes, and a file may still have those.
   const Elements served = site_.primary().elements() & site_.oracle.acknowledged();
   std::vector<Server*> in_sync;
   for (size_t i = 0; i < server_count_; ++i) {
     Server* server = site_.servers[i];
-    if (shard.is_in_sync_set(site_.backend_of(*server)->serial)) in_sync.push_back(server);
+    const cluster::Backend* backend = site_.backend_of(*server);
+    if (backend != nullptr && shard.is_in_sync_set(backend->serial)) in_sync.push_back(server);
   }
   cut_power();
 
@@ -36,7 +46,13 @@ void World::fail_power() {
   if (shard_in(site_.map).managed.size() < 2) late = nullptr;
   Elements durable;
   for (Server* server : in_sync) {
-    if (server != late) durable |= server->saved_elements() & served;
+    if (server != late) durable |= site_.counted_in_file(*server) & served;
+  }
+  // Keys without a mark, and those from before a forced recovery, are protected.
+  std::vector<bool> is_protected;
+  for (const Server* server : site_.servers) {
+    is_protected.push_back(server->saved_elements().any() &&
+                           server->saved_view() <= shard_in(site_.map).recovery.last_view);
   }
   // Nothing orders the append-only files of a view in which the sequence number was lost.
   uint32_t newest_view = 0;
@@ -47,45 +63,55 @@ void World::fail_power() {
     return one->uncounted_view() != 0 && one->uncounted_view() >= newest_view;
   };
   const bool has_order = std::ranges::none_of(site_.servers, is_uncounted);
-  if (!has_order) durable.reset();
   for (size_t i = 0; i < server_count_; ++i) {
     Server* server = site_.servers[i];
     if (server != late)
-      scheduler_.after(scheduler_.between({}, kLongestBoot), [server] { server->start(true); });
+      start_at(*server, scheduler_.now() + scheduler_.between({}, kLongestBoot), true);
   }
   scheduler_.run_for(kLongestBoot + 1500ms);
   if (late != nullptr) give_up_missing();
   if (!await_primary(2s)) return scheduler_.violate("after a power failure no server is primary");
+  // Without an order, or if the newest file lacks a skipped command, the others keep their keys.
+  for (const Server* server : in_sync) {
+    if (!has_order || site_.primary().has_diverged()) durable &= ~server->elements();
+  }
   if (!includes(site_.primary().elements(), durable))
     return scheduler_.violate("after a power failure an older file has won");
   if (late == nullptr) {
-    for (Duration left = 30s; was_healthy && has_order && flaw() != nullptr; left -= 50ms) {
+    // A release that was installed takes effect now, and a server with an older one cannot join.
+    const bool can_join =
+        !site_.primary().has_diverged() && std::ranges::all_of(in_sync, [&](const Server* one) {
+          return one->release() >= site_.primary().release() && !is_protected[one->number()];
+        });
+    for (Duration left = 30s; was_healthy && can_join && has_order && flaw() != nullptr;
+         left -= 50ms) {
       if (left <= 0s) return scheduler_.violate("an older file keeps a server from joining");
       scheduler_.run_for(50ms);
     }
     return;
   }
-  const Elements only_there = late->saved_elements() & served & ~site_.primary().elements();
+  const Elements only_there = site_.counted_in_file(*late) & served & ~site_.primary().elements();
   late->start(true);
   scheduler_.run_for(1500ms);
   if (!includes(late->elements(), only_there))
     scheduler_.violate("a server that was given up has lost writes that only it had");
 }
 
-void World::cut_power() {
+std::vector<Server*> World::cut_power() {
   scheduler_.say("the site loses power");
-  // No file may have the original keys.
-  site_.oracle.forget_original();
   leaders_.back().stop();
   for (Proxy& proxy : proxies_) proxy.freeze(scheduler_.now() + 50ms);
+  std::vector<Server*> stopped;
   for (size_t i = 0; i < server_count_; ++i) {
     Server& server = *site_.servers[i];
+    if (server.process() != 0) stopped.push_back(&server);
     scheduler_.one_in(2) ? server.lose_power() : server.kill();
   }
   scheduler_.run_for(50ms);
   for (Proxy& proxy : proxies_) proxy.restart();
   elect();
   leaders_.back().freeze(scheduler_.now() + scheduler_.between({}, kLongestBoot));
+  return stopped;
 }
 
 void World::give_up_missing() {

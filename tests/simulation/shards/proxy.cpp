@@ -252,7 +252,7 @@ void Proxy::settle() {
       answer(command);
     } else if (outcome == relay::Applied::kNo || !command.element) {
       if (command.element) check_not_applied(*command.element);
-      if (!command.is_suspect) resend(command, scheduler_.now() + kWaitLimit);
+      if (!command.is_suspect) resend(command, markers_.history(), scheduler_.now() + kWaitLimit);
     } else {
       scheduler_.count(kUnknownEnds);
     }
@@ -273,15 +273,16 @@ void Proxy::check_not_applied(size_t element) {
   });
 }
 
-void Proxy::resend(const Command& command, Instant deadline) {
+void Proxy::resend(const Command& command, uint8_t history, Instant deadline) {
+  if (command.element && history != markers_.history()) return scheduler_.count(kUnknownEnds);
   if (is_held(command.element) || !can_send()) {
     if (scheduler_.now() < deadline)
-      scheduler_.after(50ms, [=, this] { resend(command, deadline); });
+      scheduler_.after(50ms, [=, this] { resend(command, history, deadline); });
     return;
   }
   scheduler_.count(kResent);
   scheduler_.say("proxy %zu sends command %zu again", number_, command.element.value_or(0));
-  if (command.element) site_.oracle.note_resent(*command.element, command.since);
+  if (command.element) site_.oracle.note_resent(*command.element);
   send(command.element, command.began, command.before, command.harm);
 }
 
@@ -426,6 +427,7 @@ void Proxy::answer(const Command& command) {
   scheduler_.say("proxy %zu answers %s %zu with %zu elements, under map %u", number_,
                  command.element ? "write" : "read", command.element.value_or(0),
                  command.reply->count(), shard_in(plan_).index);
+  if (site_.may_be_deceived(shard_in(plan_))) return;
   if (!tracker_.holds_writes()) {
     site_.oracle.judge_reply(command.since, command.before, *command.reply);
   } else if (command.since == shard_in(site_.map).since) {

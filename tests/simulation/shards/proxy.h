@@ -45,6 +45,8 @@ class Proxy {
   void restart();
 
  private:
+  friend class PathRun;
+
   using Round = relay::AckTracker::Round;
 
   struct Command {
@@ -93,7 +95,7 @@ class Proxy {
   /// Returns the time at which the oldest unanswered command of the link was sent, or kNever.
   Instant oldest_sent_at() const;
   void mark_suspects();
-  void resend(const Command& command, Instant deadline);
+  void resend(const Command& command, uint8_t history, Instant deadline);
   /// Returns the position of the PUBLISH.
   uint64_t publish(Round round, bool is_marker);
   void send_round(bool is_marker);

@@ -72,11 +72,17 @@ inline constexpr std::array<std::string_view, kCountsEnd> kCountNames = {"acknow
 class Scheduler : public kit::EventQueue {
  public:
   Scheduler(uint64_t seed, bool verbose) : EventQueue(Instant(1h), verbose), random_(seed) {}
+  /// For the search (search.h): nothing rare happens, and each delay is always the same.
+  static constexpr struct FixedDraws {
+  } kFixedDraws{};
+  Scheduler(FixedDraws /*tag*/, bool verbose) : Scheduler(0, verbose) { is_fixed_ = true; }
+  bool is_fixed() const { return is_fixed_; }
 
   uint64_t draw() { return random_.next(); }
   size_t below(size_t bound) { return random_.next() % bound; }
-  bool one_in(size_t bound) { return below(bound) == 0; }
+  bool one_in(size_t bound) { return !is_fixed_ && below(bound) == 0; }
   Duration between(Duration low, Duration high) {
+    if (is_fixed_) return low + (high - low) / 4;
     return low + Duration(below(static_cast<size_t>((high - low).count()) + 1));
   }
   Duration latency() { return one_in(50) ? between(1ms, 15ms) : between(50us, 800us); }
@@ -94,6 +100,7 @@ class Scheduler : public kit::EventQueue {
 
  private:
   base::Random random_;
+  bool is_fixed_ = false;
   std::array<uint64_t, kCountsEnd> counts_{};
   std::string violation_;
 };
@@ -116,7 +123,7 @@ class Pipe {
       return scheduler_.at(open, [this] { deliver(); });
     }
     // Sometimes a pipeline arrives in pieces, so that anything can happen between its commands.
-    const size_t arrived = scheduler_.one_in(4) ? 1 : queue_.size();
+    const size_t arrived = scheduler_.is_fixed() || scheduler_.one_in(4) ? 1 : queue_.size();
     for (size_t i = 0; i < arrived; ++i) std::exchange(queue_[i], nullptr)();
     queue_.erase(queue_.begin(), queue_.begin() + static_cast<ptrdiff_t>(arrived));
     if (!queue_.empty()) scheduler_.after(scheduler_.latency(), [this] { deliver(); });

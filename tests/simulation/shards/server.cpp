@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <variant>
 
+#include "proxy/relay/shards/mutation.h"
+
 namespace quorate::shard_simulation {
 namespace {
 
@@ -54,6 +56,7 @@ void Server::execute(const Entry& entry) {
   if (entry.proxy != Entry::kNobody) listeners_.published(*this, entry);
   backlog_.push_back(entry);
   ++data_.offset;
+  disk_.on_write(data_);
   for (Server* other : all_) {
     if (other->config_.source == this) other->pull();
   }
@@ -75,6 +78,7 @@ bool Server::add(size_t element) {
   }
   if (is_replica()) {
     data_.elements.set(element);
+    disk_.on_write(data_);
   } else {
     execute({Entry::kAdd, element});
   }
@@ -89,10 +93,10 @@ bool Server::takes_writes() const {
 std::optional<uint64_t> Server::increment() {
   // A server may take the write and refuse INCR, for example if a script has spoiled the key.
   if (!takes_writes() || (is_full_ && scheduler_.one_in(50))) {
-    if (appends_) uncounted_view_ = view();
+    if (appends()) uncounted_view_ = view();
     return std::nullopt;
   }
-  if (appends_ && data_.sequence < cluster::kFirstSequence) uncounted_view_ = view();
+  if (appends() && data_.sequence < cluster::kFirstSequence) uncounted_view_ = view();
   execute({.kind = Entry::kSetSequence, .value = 0, .sequence = data_.sequence + 1});
   return data_.sequence;
 }
@@ -128,7 +132,7 @@ void Server::rename(uint64_t connection, uint32_t view) {
 
 failover::ServerState Server::poll(const failover::Poll& poll) const {
   std::optional<std::vector<uint64_t>> outdated;
-  const bool denies_list = scheduler_.now() < denies_list_until_;
+  const bool denies_list = denies_client_list();
   if (poll.fence != 0 && !denies_list) {
     outdated.emplace();
     for (const auto& [id, client] : clients_) {
@@ -145,7 +149,7 @@ failover::ServerState Server::poll(const failover::Poll& poll) const {
   failover::ServerState state{
       .run_id = run_id_,
       .is_loading = is_loading(),
-      .appends = appends_,
+      .appends = appends(),
       .keys = data_.elements.count() + (hides && view() != 0 ? 1 : 0),
       .mark = hides ? cluster::DataMark() : mark().value_or(cluster::DataMark()),
       .does_mark_expire = !hides && data_.mark.expires,
@@ -163,6 +167,7 @@ failover::ServerState Server::poll(const failover::Poll& poll) const {
       .former_end = former_history_ == 0 ? 0 : former_end_,
       .apply_errors = apply_errors_,
       .writes = poll.counts_writes ? std::optional(writes_) : std::nullopt,
+      .rewrites = poll.counts_writes ? std::optional(rewrites_) : std::nullopt,
       .outdated = std::move(outdated),
       .software = {.release = release_},
       .settings = {.limits = config_.limits,
@@ -185,14 +190,22 @@ std::string Server::obey(const failover::ServerCommand& command, Server* named) 
 
 std::string Server::carry_out(const failover::ServerCommand& command, Server* named) {
   using namespace cluster;  // NOLINT
-  if (is_neighbour()) scheduler_.violate("a server of another shard has got a command");
+  // A replica may hide its mark, and only this setting makes it show whose data it has.
+  const auto* set = std::get_if<failover::SetLimits>(&command.action);
+  ServerLimits showing = config_.limits;
+  showing.serves_stale = true;
+  if (is_neighbour() && (set == nullptr || set->limits != showing || command.claim))
+    scheduler_.violate("a server of another shard has got a command");
   if (const auto* kill = std::get_if<failover::KillClients>(&command.action)) {
+    // This planted fault matters only at a server that keeps the connections of a former term.
+    if (kill->ids.empty() && !mutated(relay::Mutation::kAckOfAnyRound)) clients_.clear();
     for (const uint64_t id : kill->ids) disconnect(id);
     listeners_.killed_clients(*this);
     return {};
   }
   if (is_full_ && !is_replica() && is_conditional(command.action) && command.max_memory == 0)
     return "OOM";
+  if (command.kills_clients) carry_out({failover::KillClients{}}, nullptr);
   const auto change_role = [&](Server* source) -> std::string {
     if (is_loading()) return "LOADING";
     if (failover_target_ != nullptr) return "ERR REPLICAOF not allowed while failing over";
@@ -212,7 +225,8 @@ std::string Server::carry_out(const failover::ServerCommand& command, Server* na
             if (command.min_replicas == 0 && acks().size() < config_.limits.min_replicas) {
               return "NOREPLICAS";
             }
-            if (action.mark.origin &&
+            // A script may have put an older mark back, which then only gets its fence.
+            if (action.mark.origin && action.mark.view != view() &&
                 action.mark.view < std::exchange(written_view_, action.mark.view)) {
               scheduler_.violate("a command has set a server's view back");
             }
@@ -234,6 +248,7 @@ std::string Server::carry_out(const failover::ServerCommand& command, Server* na
             return std::string();
           },
           [&](const failover::KillClients&) { return std::string(); },
+          [&](const failover::RewriteConfig&) { return rewrite_config(), std::string(); },
           [&](const failover::SetReplicaPassword& action) {
             config_.accepted = action.password;
             return std::string();
@@ -362,6 +377,7 @@ void Server::replace_data(const Data& data) {
   // Redis breaks a WATCH only for a key that it deletes, and not for one that it loads.
   if (view() != 0) ++touches_;
   data_ = data;
+  disk_.on_write(data_);
   backlog_.clear();
 }
 
@@ -380,6 +396,7 @@ void Server::begin_load() {
 
 void Server::end_load() {
   replace_data(snapshot_);
+  if (file().has_diverged) save();  // the snapshot of that resync has come through the disk
   has_backlog_ = true;
   former_history_ = 0;
   is_spoiled_ = config_.source == all_.back();
@@ -406,7 +423,8 @@ void Server::receive() {
 // ---- Operators and faults.
 
 void Server::set_up(bool appends, bool is_full, bool serves_stale, bool is_read_only) {
-  appends_ = appends;
+  disk_.set_persistence(appends ? cluster::Persistence::kEverySecond
+                                : cluster::Persistence::kSnapshots);
   is_full_ = is_full;
   saved_config_.limits.serves_stale = serves_stale;
   saved_config_.limits.is_read_only = is_read_only;
@@ -426,6 +444,7 @@ void Server::flush_all() {
   if (is_replica() || refuses_writes()) return;
   break_links_of_replicas();
   replace_data({.replid = new_history(scheduler_), .offset = kFirstOffset});
+  save();  // as FLUSHALL does
 }
 
 void Server::evict_view() {
@@ -437,17 +456,20 @@ void Server::load_users() {
   break_links_of_replicas();
 }
 
-void Server::swap_files(Server& other) { std::swap(file_, other.file_); }
+void Server::swap_files(Server& other) { std::swap(disk_, other.disk_); }
 
-void Server::swap_with_neighbour() { std::swap(file_, other_file_); }
-
-void Server::kill() {
-  if (process_ != 0 && appends_) save();
-  lose_power();
+void Server::swap_with_neighbour() {
+  disk_.replace(std::exchange(other_file_, disk_.after_kill()));
 }
 
 void Server::lose_power() {
+  disk_.on_power_failure();
+  kill();
+}
+
+void Server::kill() {
   if (process_ == 0) return;
+  disk_.on_kill();
   process_ = 0;
   config_.source = failover_target_ = nullptr;
   frozen_until_ = {};
@@ -460,10 +482,11 @@ void Server::lose_power() {
 void Server::start(bool with_file) {
   process_ = ++starts_;
   run_id_ = std::to_string(number_) + "." + std::to_string(process_);
-  if (!with_file) file_ = {};
-  replace_data(file_);
+  if (!with_file) disk_.replace({});
+  replace_data(disk_.after_kill());
+  disk_.sync();
   // An append-only file does not keep the place in the stream.
-  const bool knows_place = data_.offset >= kFirstOffset && !appends_;
+  const bool knows_place = data_.offset >= kFirstOffset && !appends();
   if (!knows_place) {
     data_.replid = new_history(scheduler_);
     data_.offset = kFirstOffset;
@@ -477,7 +500,7 @@ void Server::start(bool with_file) {
   has_backlog_ = knows_place;
   written_view_ = 0;
   release_ = installed_;
-  apply_errors_ = writes_ = 0;
+  apply_errors_ = writes_ = rewrites_ = 0;
   has_started_with_forgery_ = data_.mark.is_forged;
   is_spoiled_ = false;
   break_link();

@@ -1,6 +1,6 @@
 // Server: a model of one Redis server, as far as replication goes: the stream with its ids and
-// offsets, partial and full resyncs, the replica's password, WATCH, FAILOVER, and the files that a
-// restart reads. Its data is a set to which each write adds one element, and the mark.
+// offsets, partial and full resyncs, the replica's password, WATCH, FAILOVER, and its files
+// (kit/disk.h). Its data is a set to which each write adds one element, and the mark.
 // The object stands for an address: servers that swap their addresses swap their files.
 #pragma once
 
@@ -14,6 +14,7 @@
 #include "consensus/failover/server_command.h"
 #include "consensus/failover/server_state.h"
 #include "proxy/relay/shards/ack_messages.h"
+#include "tests/simulation/kit/disk.h"
 #include "tests/simulation/shards/scheduler.h"
 
 namespace quorate::shard_simulation {
@@ -87,12 +88,13 @@ class Server {
   const Elements& elements() const { return data_.elements; }
   /// Returns the writes that the data has got twice.
   const Elements& doubled() const { return data_.doubled; }
-  const Elements& saved_elements() const { return file_.elements; }
+  const Elements& saved_elements() const { return file().elements; }
   /// Returns the value of the key, which may be too low to count; 0 if there is no key.
   uint64_t sequence() const { return data_.sequence; }
   /// Returns the last view in which the append-only file has got a write without a usable number.
   uint32_t uncounted_view() const { return uncounted_view_; }
-  uint32_t saved_view() const { return file_.mark.view; }
+  uint32_t saved_view() const { return file().mark.view; }
+  uint64_t saved_sequence() const { return file().sequence; }
   uint32_t view() const { return data_.mark.view; }
   std::optional<cluster::DataMark> mark() const;
   const Mark& stored_mark() const { return data_.mark; }
@@ -104,19 +106,22 @@ class Server {
   bool empties_early() const { return diskless_load().empty() || diskless_load() == "flushdb"; }
   bool is_neighbour() const { return view() != 0 && data_.mark.whose == Whose::kNeighbour; }
   uint32_t release() const { return release_; }
-  bool appends() const { return appends_; }
+  bool appends() const { return has_log(disk_.persistence()); }
   uint32_t priority() const { return priority_; }
   /// Returns the writes that the stream of the server's last source has brought.
   const Elements& from_source() const { return from_source_; }
   bool is_replica() const { return config_.source != nullptr; }
   bool is_switching_over() const { return failover_target_ != nullptr; }
   bool refuses_writes() const { return config_.limits.min_replicas == kNoWrites; }
+  bool denies_client_list() const { return scheduler_.now() < denies_list_until_; }
   bool is_loading() const { return link_ == Link::kLoading; }
   /// Returns true if an operator's REPLICAOF has replaced the data, and the group has not yet.
   bool is_spoiled() const { return is_spoiled_; }
   /// Returns true if the data lacks a command of its replication stream.
   bool has_diverged() const { return data_.has_diverged; }
   bool has_password_from_file() const { return config_.accepted == saved_config_.accepted; }
+  /// Returns true if the server would log in at a source after a restart.
+  bool has_saved_password() const { return saved_config_.source && saved_config_.password; }
   const cluster::ServerLimits& limits() const { return config_.limits; }
   /// Changes whenever a WATCH of the view breaks.
   uint64_t touches() const { return touches_; }
@@ -170,12 +175,17 @@ class Server {
   void spoil() { is_spoiled_ = true; }
   void flush_all();
   void evict_view();
-  void save() { file_ = data_; }
-  void rewrite_config() { saved_config_ = config_; }
+  void save() { disk_.replace(data_); }
+  void lose_file() { disk_.replace({}); }
+  bool is_file_diverged() const { return file().has_diverged; }
+  void rewrite_config() {
+    saved_config_ = config_;
+    ++rewrites_;
+  }
   void load_users();
-  void refuse_writes() { config_.limits.min_replicas = kNoWrites; }
+  void set_min_replicas(uint32_t count) { config_.limits.min_replicas = count; }
   void allow_writes() {
-    if (refuses_writes()) config_.limits.min_replicas = saved_config_.limits.min_replicas;
+    if (refuses_writes()) config_.limits.min_replicas = 0;
   }
   void deny_client_list(Instant until) { denies_list_until_ = std::max(denies_list_until_, until); }
   void fill_disk(Instant until) { disk_full_until_ = until; }
@@ -184,11 +194,13 @@ class Server {
   void cut(Instant until) { cut_until_ = std::max(cut_until_, until); }
   void break_link();
   void kill();
-  /// The same, but an append-only file loses what was written after the last save().
+  /// The same, but an append-only file loses what was written after the last save() or start().
   void lose_power();
   void start(bool with_file);
 
  private:
+  friend class PathRun;
+
   enum class Link : uint8_t { kDown, kSyncing, kLoading, kUp };
   struct Data {
     Elements elements;
@@ -214,6 +226,10 @@ class Server {
     uint32_t view;
   };
 
+  /// Returns what a dead server would load, or what a running one has on its disk for certain.
+  const Data& file() const {
+    return process_ == 0 ? disk_.after_kill() : disk_.after_power_failure();
+  }
   std::string carry_out(const failover::ServerCommand& command, Server* named);
   bool takes_writes() const;
   bool skips(const Entry& entry) const;
@@ -236,7 +252,6 @@ class Server {
   const std::vector<Server*>& all_;
   const Listeners& listeners_;
   size_t number_;
-  bool appends_ = false;
   bool is_full_ = false;
   uint32_t priority_ = 100;
   uint32_t installed_ = 700;
@@ -246,7 +261,7 @@ class Server {
   uint64_t starts_ = 0;
   std::string run_id_;
   Data data_;
-  Data file_;
+  kit::Disk<Data> disk_;
   Data other_file_{.elements = Elements().set(kForeignKeys), .mark = {3, 1, Whose::kNeighbour}};
   Config config_;
   Config saved_config_;
@@ -261,6 +276,7 @@ class Server {
   bool has_started_with_forgery_ = false;
   uint64_t full_resyncs_ = 0;
   uint64_t writes_ = 0;
+  uint64_t rewrites_ = 0;
   uint64_t apply_errors_ = 0;
   std::map<uint64_t, Client> clients_;
   uint64_t last_client_ = 0;

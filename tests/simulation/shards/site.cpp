@@ -1,12 +1,15 @@
 #include "tests/simulation/shards/site.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 namespace quorate::shard_simulation {
 namespace {
 
 using cluster::ReplicaStage;
+
+constexpr Duration kUntilNextPoll = 200ms;
 
 void count_change(Scheduler& scheduler, const cluster::Shard& before, const cluster::Shard& after) {
   if (before.is_open() && before.since != after.since) {
@@ -38,12 +41,25 @@ std::string text_of(const Map& map) {
     text += ", " + server.run_id + " eligible";
   text += "; min_copies " + std::to_string(shard.min_copies);
   if (pool_in(map).spec.is_becoming_none) text += "; becoming none";
+  if (shard.has_pending_rollback())
+    text += "; rollback to " + std::to_string(shard.rollbacks.back().to_view);
+  text += "; losses " + std::to_string(pool_in(map).losses.count);
   if (shard.is_fencing) text += "; fencing " + std::to_string(shard.fence);
   for (const auto& [serial, backend] : map->backends) {
     if (backend.state == cluster::BackendState::kUp) continue;
     text += "; " + backend.spec.address + " is " + to_string(backend.state);
   }
   return text;
+}
+
+std::string text_of(const Server& server) {
+  const Mark& mark = server.stored_mark();
+  const uint64_t sequence = server.sequence() % cluster::kFirstSequence;
+  return server.run_id() + (server.process() == 0 ? " dead" : "") +
+         (server.is_replica() ? " replica" : "") + " view=" + std::to_string(mark.view) +
+         " fence=" + std::to_string(mark.fence) + (mark.is_forged ? " forged" : "") +
+         (server.sequence() >= cluster::kFirstSequence ? " seq=" + std::to_string(sequence) : "") +
+         " keys=" + std::to_string(server.elements().count());
 }
 
 }  // namespace
@@ -78,22 +94,41 @@ bool Site::commit(const cluster::Change& change) {
     count_change(scheduler, shard_in(map), shard);
     cases.on_commit(pool_in(next));
     oracle.note_losses(pool_in(map).losses, pool_in(next).losses, primary);
-    if (shard.primary.backend != shard_in(map).primary.backend && primary.priority() == 0) {
+    // A server that an operator has named has no process in the map yet.
+    if (shard.primary.backend != shard_in(map).primary.backend && primary.priority() == 0 &&
+        !shard.primary.run_id.empty()) {
       scheduler.violate("a server with replica-priority 0 was promoted");
     }
     check_empty_start(shard);
-    for (const cluster::ShardReplica& replica : shard.replicas) {
-      const Server& replica_server = server_of(next, replica.server.backend);
-      if (replica.stage == ReplicaStage::kInSync &&
-          replica_server.run_id() == replica.server.run_id &&
-          primary.run_id() == shard.primary.run_id &&
-          replica_server.release() < primary.release()) {
-        scheduler.violate("a replica is in sync with a primary of a newer release");
-      }
-    }
+    check_replicas(next);
   }
   announce(std::move(next));
   return true;
+}
+
+void Site::check_replicas(const Map& next) {
+  const cluster::Shard& shard = shard_in(next);
+  const Server& primary = server_of(next, shard.primary.backend);
+  for (const Server* server : servers) {
+    const cluster::Backend* backend = backend_of(*server);
+    if (!server->has_saved_password()) {
+      forgotten_files_.erase(server);
+    } else if (backend == nullptr || shard_in(map).find_managed(backend->serial) == nullptr ||
+               shard_in(map).is_recovering() ||
+               std::ranges::count(shard_in(map).eligible, backend->serial,
+                                  &cluster::ShardServer::backend) != 0) {
+      forgotten_files_.insert(server);
+    }
+  }
+  for (const cluster::ShardReplica& replica : shard.replicas) {
+    const Server& server = server_of(next, replica.server.backend);
+    if (replica.stage != ReplicaStage::kInSync || server.run_id() != replica.server.run_id)
+      continue;
+    if (primary.run_id() == shard.primary.run_id && server.release() < primary.release())
+      scheduler.violate("a replica is in sync with a primary of a newer release");
+    if (shard.mark_key && server.has_saved_password() && !forgotten_files_.contains(&server))
+      scheduler.violate("a replica is in sync, and its file has the replication password");
+  }
 }
 
 void Site::check_empty_start(const cluster::Shard& next) {
@@ -101,8 +136,6 @@ void Site::check_empty_start(const cluster::Shard& next) {
   const bool is_given_up = shard.primary.run_id.empty();
   if (is_given_up || next.rollbacks == shard.rollbacks || next.rollbacks.empty()) return;
   if (next.rollbacks.back().to_view != 0 || next.rollbacks.back().keys != 0) return;
-  // The shard waits only after a restart, and not after an operator's REPLICAOF.
-  if (primary().is_spoiled() && primary().run_id() == shard.primary.run_id) return;
   for (const auto& [serial, backend] : map->backends) {
     if (backend.state == cluster::BackendState::kRemoved || backend.by_operator ||
         std::ranges::count(shard.given_up, serial) != 0 || serial == shard.primary.backend ||
@@ -128,8 +161,13 @@ void Site::recover(const Map& earlier) {
 
 void Site::announce(Map next) {
   map = std::move(next);
-  if (scheduler.is_verbose())
+  if (scheduler.is_verbose()) {
     scheduler.say("MAP %u: %s", shard_in(map).index, text_of(map).c_str());
+    std::string text;
+    for (const Server* server : std::span(servers).first(servers.size() - 1))
+      text += " [" + text_of(*server) + ']';
+    scheduler.say("   %s", text.c_str());
+  }
   review();
   on_commit();
 }
@@ -142,15 +180,13 @@ bool Site::works_as_none() const {
 
 void Site::note_written(const Server& server, size_t element) {
   oracle.note_written(server, element);
-  cases.on_written(server, element);
   if (!server.stored_mark().is_forged)
     before_writes_.try_emplace(element, cluster::WritePosition{server.view(), server.sequence()});
   if (map->pools.empty()) return;
-  const cluster::Shard& shard = shard_in(map);
   if (works_as_none()) oracle.promise_nothing();
   // A record with a remark has no size, and nobody reads its former primary back.
   for (const cluster::Loss& loss : pool_in(map).losses.records) {
-    const cluster::ManagedServer* former = shard.find_managed(loss.former.backend);
+    const cluster::ManagedServer* former = shard_in(map).find_managed(loss.former.backend);
     if (!loss.findings.remark.empty() && loss.former.run_id == server.run_id() &&
         former != nullptr && former->fence == loss.view) {
       oracle.excuse(element);
@@ -160,9 +196,7 @@ void Site::note_written(const Server& server, size_t element) {
 
 void Site::note_position(size_t element, cluster::WritePosition position,
                          const cluster::Shard& shard) {
-  // A known limit: a forged mark can hide a newer view from a proxy with an old map.
-  const bool is_deceived = !before_writes_.contains(element) && shard.view < shard_in(map).view;
-  if (shard.sequence_since == 0 || is_deceived) return;
+  if (shard.sequence_since == 0 || may_be_deceived(shard)) return;
   scheduler.count(kNumberedWrites);
   acknowledged_.push_back({element, shard.since, position});
   // A snapshot may have been taken just before the write.
@@ -173,8 +207,25 @@ void Site::note_position(size_t element, cluster::WritePosition position,
   }
 }
 
-void Site::check_positions(const Server& server) {
-  const cluster::Shard& shard = shard_in(map);
+bool Site::is_known_as_diverged(const Server& server) const {
+  const cluster::Backend* backend = backend_of(server);
+  if (backend == nullptr) return false;
+  const cluster::ManagedServer* known = shard_in(map).find_managed(backend->serial);
+  return backend->serial == shard_in(map).primary.backend ||
+         (known != nullptr && known->has_diverged);
+}
+
+Elements Site::counted_in_file(const Server& server) const {
+  Elements elements = server.saved_elements();
+  if (server.saved_sequence() < cluster::kFirstSequence) return elements;
+  for (const Acknowledged& write : acknowledged_) {
+    if (write.position > cluster::WritePosition{server.saved_view(), server.saved_sequence()})
+      elements.reset(write.element);
+  }
+  return elements;
+}
+
+void Site::check_positions(const Server& server, const cluster::Shard& shard) {
   const Mark& mark = server.stored_mark();
   // A higher view is that of a promotion, and belongs to the next primary term.
   if (shard.sequence_since == 0 || mark.view < std::max(shard.since, shard.sequence_since) ||
@@ -182,9 +233,12 @@ void Site::check_positions(const Server& server) {
       mark.is_forged || server.has_diverged() || server.sequence() < cluster::kFirstSequence) {
     return;
   }
+  // The view of a promotion that was never committed says nothing about the data.
+  const uint32_t view =
+      mark.fence == mark.view && mark.fence > shard.fence ? mark.view - 1 : mark.view;
   for (const Acknowledged& write : acknowledged_) {
     if (write.since == shard.since && !server.elements()[write.element] &&
-        write.position <= cluster::WritePosition{mark.view, server.sequence()}) {
+        write.position <= cluster::WritePosition{view, server.sequence()}) {
       scheduler.violate("the sequence number of a copy promises a write that the copy lacks");
     }
   }
@@ -207,18 +261,33 @@ void Site::check_copies(const Map& plan, size_t element) {
     scheduler.violate("a write is acknowledged with fewer copies than min_copies");
 }
 
+bool Site::can_recover_from(cluster::BackendSerial backend) {
+  const cluster::Shard& shard = shard_in(map);
+  const auto found = map->backends.find(backend);
+  const cluster::ManagedServer* known = shard.find_managed(backend);
+  if (found == map->backends.end() || found->second.state == cluster::BackendState::kRemoved ||
+      (known != nullptr && known->has_diverged)) {
+    return false;
+  }
+  const Server& server = server_of(map, backend);
+  const Instant silent_until = std::max(server.reads_at(), cut_from_leader_until[&server]);
+  if (silent_until + kUntilNextPoll > scheduler.now()) return false;
+  return backend == shard.primary.backend || (!found->second.by_operator && server.priority() != 0);
+}
+
 void Site::review() {
-  for (const Server* server : servers) check_positions(*server);
   // Until a recovery has chosen, the lost map tells which servers must have all writes.
-  const cluster::Shard& shard = shard_in(shard_in(map).is_recovering() ? lost_ : map);
-  if (mode() == cluster::Consistency::kNone) oracle.forget_original();
+  const Map& truth = shard_in(map).is_recovering() ? lost_ : map;
+  const cluster::Shard& shard = shard_in(truth);
+  for (const Server* server : servers) check_positions(*server, shard);
   if (works_as_none()) {
     oracle.promise_nothing();
   } else if (primary().run_id() == shard.primary.run_id) {
     oracle.note_recorded(primary());
   }
   const auto is_whole = [&](const cluster::ShardServer& named) {
-    const Server& server = server_of(map, named.backend);
+    const Server& server = server_of(truth, named.backend);
+    if (truth != map && !can_recover_from(named.backend)) return false;
     return server.process() != 0 && !server.is_spoiled() && !server.is_neighbour() &&
            (!server.has_diverged() || named == shard.primary) &&
            (server.run_id() == named.run_id || (!shard.is_open() && server.process() == 1));
@@ -227,13 +296,9 @@ void Site::review() {
       std::ranges::any_of(shard.replicas, [&](const cluster::ShardReplica& replica) {
         return replica.stage == ReplicaStage::kInSync && is_whole(replica.server);
       });
-  // After FAILOVER the former primary follows its target, also into a stranger's data.
-  const bool follows_stranger = shard.failover_target != cluster::BackendSerial{} &&
-                                primary().is_replica() &&
-                                server_of(map, shard.failover_target).is_spoiled();
-  oracle.note_cover((is_whole(shard.primary) && !follows_stranger) || has_copy ||
-                        std::ranges::any_of(shard.eligible, is_whole),
-                    shard.since, primary());
+  oracle.note_cover(
+      is_whole(shard.primary) || has_copy || std::ranges::any_of(shard.eligible, is_whole),
+      shard.since, primary());
 }
 
 }  // namespace quorate::shard_simulation

@@ -7,10 +7,12 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "consensus/cluster/cluster_change.h"
+#include "consensus/failover/failover.h"
 #include "tests/simulation/shards/cases.h"
 #include "tests/simulation/shards/oracle.h"
 #include "tests/simulation/shards/server.h"
@@ -21,6 +23,19 @@ using Map = std::shared_ptr<const cluster::ClusterMap>;
 
 inline const cluster::Pool& pool_in(const Map& map) { return map->pools.begin()->second; }
 inline const cluster::Shard& shard_in(const Map& map) { return pool_in(map).shards.front(); }
+
+/// A leader's connection to a server.
+struct LeaderConnection {
+  Server& server;
+  uint64_t process;
+  std::pair<uint32_t, size_t> term;  ///< the generation, and the number of the leader
+  uint64_t watched = 0;              ///< the server's touches at the last WATCH
+  failover::Ticket ticket{};
+  bool is_open = true;  ///< at the leader
+  bool is_named = false;
+  bool is_fenced = false;  ///< it has killed the earlier ones
+  bool is_killed = false;
+};
 
 class Site {
  public:
@@ -43,6 +58,13 @@ class Site {
   void recover(const Map& earlier);
   /// Tells the oracle whether a server is left that must have all writes.
   void review();
+  bool is_known_as_diverged(const Server& server) const;
+  /// Returns the writes in the server's file, without those whose ack round it lacks.
+  Elements counted_in_file(const Server& server) const;
+  /// A script has changed the mark.
+  void note_forgery() { forged_in_ = shard_in(map).view; }
+  /// A forged mark can hide a newer view from a proxy whose plan has this `shard`.
+  bool may_be_deceived(const cluster::Shard& shard) const { return shard.view < forged_in_; }
   /// A proxy with this `plan` acknowledges a write.
   void check_copies(const Map& plan, size_t element);
   void note_written(const Server& server, size_t element);
@@ -54,18 +76,23 @@ class Site {
   CaseWatch cases{*this};
   Server::Listeners listeners;
   std::vector<Server*> servers;  ///< those of the shard, then a stranger
+  std::vector<LeaderConnection*> named_connections;
+  std::map<const Server*, Instant> cut_from_leader_until;
   Map map;
   std::function<void()> on_commit;
 
  private:
   void announce(Map next);
+  void check_replicas(const Map& next);
+  /// Returns false if a forced recovery passes the server over, and protects it.
+  bool can_recover_from(cluster::BackendSerial backend);
   /// Returns true under `none`, and until the first primary term after it.
   bool works_as_none() const;
   /// An empty server must not become the primary while another one may have the data.
   void check_empty_start(const cluster::Shard& next);
 
   /// Data that has reached the position of an acknowledged write must have that write.
-  void check_positions(const Server& server);
+  void check_positions(const Server& server, const cluster::Shard& shard);
 
   struct Acknowledged {
     size_t element;
@@ -74,6 +101,10 @@ class Site {
   };
 
   std::deque<Server> storage_;
+  uint32_t forged_in_ = 0;  // the view of the last forgery
+  // These servers have saved a password, and have left the shard or were needed before their join
+  // ended.
+  std::set<const Server*> forgotten_files_;
   std::vector<Acknowledged> acknowledged_;
   std::map<size_t, cluster::WritePosition> before_writes_;  // by element; of the first attempt
   Map lost_;                                                // the last map before a forced recovery

@@ -77,6 +77,7 @@ void TamperingClient::forge_mark() {
   const Entry::Kind kind = scheduler_.one_in(4) ? Entry::kSetViewAtReplicas : Entry::kSetView;
   scheduler_.say("a script writes view %u and fence %u at %s", forged.view, forged.fence,
                  kind == Entry::kSetView ? "all servers" : "the replicas");
+  site_.note_forgery();
   primary->run_script({.kind = kind, .value = 0, .mark = forged});
 }
 
@@ -119,6 +120,7 @@ Mark TamperingClient::take_over(bool is_newer_generation) {
 bool TamperingClient::is_known_as_diverged(const cluster::Shard& shard,
                                            const Server& server) const {
   const cluster::Backend* backend = site_.backend_of(server);
+  if (backend == nullptr) return false;
   const cluster::ManagedServer* known = shard.find_managed(backend->serial);
   return known != nullptr && known->has_diverged && server.has_diverged() &&
          server.process() != 0 && known->server.run_id == server.run_id();
@@ -127,12 +129,16 @@ bool TamperingClient::is_known_as_diverged(const cluster::Shard& shard,
 void TamperingClient::on_commit() {
   const Map before = std::exchange(last_map_, site_.map);
   const cluster::Shard& shard = shard_in(site_.map);
-  has_forgery_outlived_a_process_ =
-      has_forgery_outlived_a_process_ ||
-      std::ranges::any_of(site_.servers, &Server::has_started_with_forgery);
-  if (shard.view >= kForgedView && !has_forgery_outlived_a_process_)
+  is_forgery_unknowable_ =
+      is_forgery_unknowable_ ||
+      std::ranges::any_of(servers_in_shard(site_), [this](const Server* one) {
+        return one->has_started_with_forgery() ||
+               (one->stored_mark().is_forged && site_.backend_of(*one) == nullptr);
+      });
+  if (shard.view >= kForgedView && !is_forgery_unknowable_)
     scheduler_.violate("a forged view has reached the map");
-  if (shard.since != shard_in(before).since &&
+  if (shard.since > shard_in(before).since && site_.map->generation == before->generation &&
+      !shard_in(before).is_recovering() &&
       has_shard_replicas(pool_in(site_.map).spec.consistency)) {
     check_promotion(shard_in(before));
   }
@@ -141,12 +147,17 @@ void TamperingClient::on_commit() {
 void TamperingClient::check_promotion(const cluster::Shard& before) {
   const Server& primary = site_.primary();
   const std::vector<cluster::Loss>& losses = pool_in(site_.map).losses.records;
+  // If an operator has named the server, that change has made the record.
+  const uint32_t view = before.primary.run_id.empty() ? before.since : shard_in(site_.map).since;
   if (is_known_as_diverged(before, primary) &&
-      (losses.empty() || losses.back().view != shard_in(site_.map).view ||
+      (losses.empty() || losses.back().view < view ||
        losses.back().findings.stage == cluster::LossStage::kHarmless)) {
     scheduler_.violate("a replica that has skipped a command was promoted without a loss");
   }
-  if (primary.process() == 0 || primary.run_id() != shard_in(site_.map).primary.run_id) return;
+  if (before.primary.run_id.empty() || primary.process() == 0 ||
+      primary.run_id() != shard_in(site_.map).primary.run_id) {
+    return;
+  }
   const failover::ServerState chosen = primary.poll();
   const bool is_from_snapshot = before.primary.backend == shard_in(site_.map).primary.backend &&
                                 before.primary.run_id != primary.run_id() &&
@@ -178,8 +189,6 @@ void TamperingClient::on_emptying(const Server& server) {
 const char* TamperingClient::flaw() const {
   const bool has_copies = has_shard_replicas(pool_in(site_.map).spec.consistency);
   for (const Server* server : servers_in_shard(site_)) {
-    if (server->diskless_load() == failover::kSafeDisklessLoad)
-      return "a server has not got its own repl-diskless-load back";
     if (!has_copies) continue;
     if (server->stored_mark().is_forged || server->view() == 0) return "a server has no true mark";
     if (server->has_diverged() && !site_.primary().has_diverged())

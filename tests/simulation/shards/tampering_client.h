@@ -45,7 +45,7 @@ class TamperingClient {
   Scheduler& scheduler_;
   Map last_map_;
   std::vector<Mark> true_marks_;  // that the client has read
-  bool has_forgery_outlived_a_process_ = false;
+  bool is_forgery_unknowable_ = false;
 };
 
 }  // namespace quorate::shard_simulation

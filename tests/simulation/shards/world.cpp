@@ -32,6 +32,9 @@ World::World(Scheduler& scheduler, const Mix& mix, cluster::ClusterVersion clust
           [this](Server& server) {
             for (Proxy& proxy : proxies_) proxy.on_died(server);
             written_outside_.erase(&server);
+            // Nothing would show that this file lacks a command.
+            if (server.is_file_diverged() && !site_.is_known_as_diverged(server))
+              server.lose_file();
             site_.review();
           },
       .empties = [this](Server& server, const Server& source) { on_emptying(server, source); },
@@ -49,21 +52,26 @@ World::World(Scheduler& scheduler, const Mix& mix, cluster::ClusterVersion clust
   spec_.name = "p";
   spec_.bounded_loss = scheduler.one_in(4);
   // Half of these pools keep the default.
-  const bool has_choice = server_count_ > 2 || &mix == &mix_of_copies();
+  const bool has_choice = server_count_ > 2 || mix.has(Fault::kOutliveReplicas);
   if (cluster_version >= 4 && has_choice && scheduler.one_in(2))
     spec_.min_copies = static_cast<uint32_t>(1 + scheduler.below(server_count_));
   define_pool(Consistency::kAll);
-  if (std::ranges::count(mix.faults, Fault::kForgeMark) != 0) tampering_client_.emplace(site_);
+  if (mix.has(Fault::kBreakReplicas) || mix.has(Fault::kKeepBreakingReplicas) ||
+      mix.has(Fault::kForgeMark) || mix.has(Fault::kOutliveSnapshot)) {
+    tampering_client_.emplace(site_);
+  }
   for (size_t i = 0; i < 3; ++i) proxies_.emplace_back(site_, i);
   elect();
 }
 
 std::string World::setting() const {
-  return std::string(mix_.name) + ", " + std::to_string(server_count_) + " servers";
+  std::string text = std::string(mix_.name) + ", " + std::to_string(server_count_) + " servers";
+  for (const Fault fault : struck_) text.append(", ").append(to_string(fault));
+  return text;
 }
 
 void World::set_up_servers() {
-  const bool appends = scheduler_.one_in(3);
+  const bool appends = mix_.always_appends || scheduler_.one_in(3);
   for (Server* server : site_.servers) {
     // Each draw is a statement, because compilers evaluate arguments in different orders.
     const bool is_full = scheduler_.one_in(4);
@@ -115,25 +123,24 @@ void World::define_pool(Consistency mode) {
 
 void World::on_emptying(const Server& server, const Server& source) {
   if (site_.map->pools.empty()) return;
+  // The cluster cannot guard a server that an operator has made a replica.
+  if (!server.poll().settings.is_ours || &source == site_.servers.back()) return site_.review();
   if (tampering_client_) tampering_client_->on_emptying(server);
   if ((server.elements() & of_lost_majority_ & ~source.elements()).any())
     scheduler_.violate("a join has deleted writes that a forced recovery has missed");
   if (const auto outside = written_outside_.extract(&server);
-      outside && server.elements()[outside.mapped()] && !source.elements()[outside.mapped()] &&
-      !site_.oracle.is_admitted(outside.mapped())) {
-    scheduler_.violate("a join has deleted a write that nobody has read back");
+      outside && server.elements()[outside.mapped()] && !source.elements()[outside.mapped()]) {
+    scheduler_.violate("a join has deleted a write from outside the shard");
   }
-  // A server has the password from its REPLICAOF until its link is up. If an operator saves the
-  // password at the source in that time, and the source restarts, nothing protects the server.
+  // A join gives the server's data up. It goes on if an operator replaces the source's data, or
+  // has saved the password there before a restart.
   const cluster::Backend* backend = site_.backend_of(server);
-  const cluster::ShardReplica* replica =
-      backend == nullptr ? nullptr : shard_in(site_.map).find_replica(backend->serial);
-  const bool counts = replica != nullptr && replica->stage == cluster::ReplicaStage::kInSync &&
-                      replica->server.run_id == server.run_id();
-  if (source.has_password_from_file() && !counts) site_.oracle.forget_original();
-  // The group cannot guard a server that an operator has made a replica.
-  const bool is_guarded = server.poll().settings.is_ours && &source != site_.servers.back();
-  if (is_guarded) site_.oracle.judge_emptying(server, source);
+  const bool is_in_sync = backend != nullptr && &server != &site_.primary() &&
+                          shard_in(site_.map).is_in_sync_set(backend->serial);
+  const bool is_replaced = source.is_spoiled() || source.elements()[kForeignKeys];
+  if ((source.has_password_from_file() || is_replaced) && !is_in_sync)
+    site_.oracle.forget_original();
+  site_.oracle.judge_emptying(server, source);
   site_.review();
 }
 
@@ -162,15 +169,15 @@ void World::check_health() {
                                          agreeing_voters});
     }
   }
-  // The keys of a server that has become the primary are the shard's.
-  if (&site_.primary() == site_.servers[1]) site_.oracle.protect(nullptr);
   const Map map = site_.map;
   for (const cluster::Loss& loss : pool_in(map).losses.records) {
     if (loss.findings.is_final()) continue;
     Server& former = site_.server_at(loss.former_address);
+    // The read-back waits until the leader has stopped the writes.
     if (former.run_id() == loss.former.run_id && &former != &site_.primary() &&
-        !former.is_replica() && shard_in(map).find_managed(loss.former.backend) != nullptr)
-      former.refuse_writes();
+        !former.is_replica() && shard_in(map).find_managed(loss.former.backend) != nullptr &&
+        former.process() != 0 && !former.refuses_writes())
+      continue;
     site_.commit(cluster::NoteLoss{
         pool_in(map).serial, loss.number, {.stage = cluster::LossStage::kEstimated}});
   }
@@ -206,26 +213,55 @@ void World::run() {
     repair();
     if (!site_.oracle.has_guarantee()) scheduler_.violate("one fault has left no complete copy");
   }
-  scheduler_.run_for(std::max<Duration>(faults_end_ - scheduler_.now(), {}) + 100ms);
+  await_calm();
+  scheduler_.run_for(100ms);
   has_clients_ = false;
   if (site_.mode() == Consistency::kNone) scheduler_.count(kEndedWithoutCopies);
   repair();
   prove_service();
-  if (tampering_client_ && site_.mode() != Consistency::kNone) prove_surrender();
+  if (tampering_client_ && site_.mode() != Consistency::kNone && scheduler_.violation().empty())
+    prove_surrender();
+}
+
+void World::await_calm() {
+  // The end of one fault may begin another.
+  do {
+    scheduler_.run_until(std::max(faults_end_, scheduler_.now()));
+  } while (scheduler_.now() < faults_end_);
+}
+
+void World::repeat_operators_changes() {
+  for (size_t i = 0; i < server_count_; ++i) {
+    const cluster::Backend* backend = site_.backend_of(*site_.servers[i]);
+    if (backend == nullptr) {
+      site_.commit(
+          cluster::AddBackend{pool_in(site_.map).serial, Site::spec_of(*site_.servers[i])});
+    } else if (backend->state == BackendState::kDraining) {
+      site_.commit(cluster::ReadyBackend{backend->serial, cluster::Cause::kOperator});
+    }
+  }
 }
 
 void World::repair() {
-  scheduler_.run_for(std::max<Duration>(faults_end_ - scheduler_.now(), {}));
+  await_calm();
+  if (scheduler_.counts()[kRecoveries] != 0) repeat_operators_changes();
   const Instant deadline = scheduler_.now() + kLongestRepair;
   while (scheduler_.violation().empty()) {
     scheduler_.run_for(50ms);
     const char* found = flaw();
     if (found == nullptr) return;
-    if (scheduler_.now() >= deadline)
+    if (scheduler_.now() >= deadline) {
+      for (const auto& [serial, backend] : site_.map->backends) {
+        scheduler_.say("server %s %s", backend.spec.address.c_str(),
+                       leaders_.back().report_of(serial).join_refusal.c_str());
+      }
       return scheduler_.violate(std::string("after the calm ") + found);
+    }
     act_on_join_refusals();
     // A protected server is not released, so the operator goes back, as the status advises.
-    if (pool_in(site_.map).spec.is_becoming_none && !shard_in(site_.map).rollbacks.empty() &&
+    const cluster::Shard& shard = shard_in(site_.map);
+    if (pool_in(site_.map).spec.is_becoming_none &&
+        (!shard.rollbacks.empty() || shard.recovery.generation != 0) &&
         deadline - scheduler_.now() < kLongestRepair - 10s) {
       define_pool(site_.mode());
     }
@@ -233,7 +269,7 @@ void World::repair() {
 }
 
 /// Does what the leader's reports ask of an operator.
-void World::act_on_join_refusals() {
+void World::act_on_join_refusals(bool may_empty) {
   for (size_t i = 0; i < server_count_; ++i) {
     Server& server = *site_.servers[i];
     const cluster::Backend* backend = site_.backend_of(server);
@@ -246,18 +282,29 @@ void World::act_on_join_refusals() {
     if (says("pool adopt") && report.foreign.origin.part == shard_in(site_.map).name)
       return adopt_servers();
     if (says("replica-priority")) server.set_priority(100);
-    if (says("delete its key") && server.has_started_with_forgery()) server.evict_view();
-    if (says("writable replica")) server.replicate(nullptr);
+    if (says("delete its key") && server.stored_mark().is_forged &&
+        (server.has_started_with_forgery() ||
+         !shard_in(site_.map).is_in_sync_set(backend->serial))) {
+      server.replicate(nullptr);
+      server.evict_view();
+    }
+    if (says("replica of") && says("send it REPLICAOF NO ONE")) server.replicate(nullptr);
     if (&server == &site_.primary() || shard_in(site_.map).find_replica(backend->serial)) continue;
     if (says("the primary's release") && server.release() < site_.primary().release()) {
       server.install(site_.primary().release());
       restart(server);
     }
-    if ((says("FLUSHALL") || says("its primary has none")) && server.elements().any()) {
-      scheduler_.say("an operator empties server %zu", i);
+    if (says("use another server") && !says("delete its key") && server.stored_mark().is_forged) {
+      server.allow_writes();
+      server.flush_all();
+    }
+    if (may_empty && (says("FLUSHALL") || says("its primary has none")) &&
+        server.elements().any()) {
+      scheduler_.say("an operator empties server %zu, which %s", i, report.join_refusal.c_str());
       scheduler_.count(kFlushedByOperator);
       if (i == 1) site_.oracle.protect(nullptr);
-      // A former leader's late command may have blocked a server that nobody manages.
+      // The status has reported these writes of a cut-off proxy, and the server has kept them.
+      if (says("outside its shard")) site_.oracle.note_given_up(server);
       if (says("min-replicas-to-write") && !shard_in(site_.map).find_managed(backend->serial))
         server.allow_writes();
       server.flush_all();
@@ -308,6 +355,8 @@ bool World::has_own_settings(const Server& server) const {
 const char* World::flaw_of(const Server& server) {
   const cluster::Backend* backend = site_.backend_of(server);
   if (backend == nullptr || backend->state != BackendState::kUp) return "a server is not up";
+  if (server.diskless_load() == failover::kSafeDisklessLoad && !may_keep_settings_)
+    return "a server has not got its own repl-diskless-load back";
   const failover::ServerState seen = server.poll();
   if (site_.mode() == Consistency::kNone) {
     if (shard_in(site_.map).find_managed(backend->serial) == nullptr) {
@@ -326,7 +375,6 @@ const char* World::flaw_of(const Server& server) {
     return is_protected && !seen.settings.is_ours ? nullptr : "a server is not released";
   }
   if (&server == &site_.primary()) {
-    // A known limit: a former leader's late setting may have become the server's own.
     const cluster::ManagedServer* known = shard_in(site_.map).find_managed(backend->serial);
     const cluster::ServerLimits& own =
         may_keep_settings_ && known != nullptr ? known->own : own_limits_[server.number()];

@@ -26,6 +26,8 @@ class World {
   std::string setting() const;
 
  private:
+  friend class PathRun;
+
   struct Health {
     uint32_t failures = 0;
     Instant suspected_until{};
@@ -42,8 +44,12 @@ class World {
   const char* flaw();
   bool has_own_settings(const Server& server) const;
   const char* flaw_of(const Server& server);
+  /// Lets the time pass until each fault has ended.
+  void await_calm();
   void repair();
-  void act_on_join_refusals();
+  /// A forced recovery may have forgotten that a server is back.
+  void repeat_operators_changes();
+  void act_on_join_refusals(bool may_empty = true);
   void adopt_servers();
   void prove_service();
   void prove_surrender();
@@ -64,6 +70,8 @@ class World {
   void recover();
   void recover_by_force(const Map& earlier);
   void restart(Server& server);
+  /// Starts the server at `when`, unless another fault has started it.
+  void start_at(Server& server, Instant when, bool with_file);
   void swap_addresses(Server& server, Server* other, Instant until);
   void drain_for_long();
   void strengthen();
@@ -78,7 +86,8 @@ class World {
 
   // power_failure.cpp
   void fail_power();
-  void cut_power();
+  /// Returns the servers that have run.
+  std::vector<Server*> cut_power();
   /// Does what `quorate pool recover` does.
   void give_up_missing();
   /// Returns false if the shard has no primary after `longest`.
@@ -98,6 +107,7 @@ class World {
       of_lost_majority_;  // what its primary had acknowledged; no join may delete the last copy
   std::optional<TamperingClient> tampering_client_;  // if the mix has one
   size_t next_element_ = kForeignKeys + 1;
+  std::vector<Fault> struck_;
   Instant faults_end_{};
   bool has_clients_ = true;
   bool needs_calm_start_ = false;

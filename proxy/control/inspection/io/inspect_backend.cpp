@@ -164,9 +164,7 @@ Inspection inspect_redis(const config::BackendSettings& backend, RedisRole neede
 cluster::Persistence inspect_persistence(const config::PoolSettings& pool,
                                          const config::BackendSettings& backend) {
   if (pool.protocol != config::Protocol::kRedis) return cluster::Persistence::kNone;
-  client::BlockingClient server(backend.address, pool.protocol,
-                                {.user = backend.user, .password = backend.password},
-                                pool.limits.connect_timeout);
+  auto server = client::log_in(backend, pool.protocol, pool.limits.connect_timeout);
   const std::vector<std::string> replies =
       server.exchange(ask_for_persistence({pool.rename_commands}));
   return server.ok() ? configured_persistence(replies) : cluster::Persistence::kUnknown;

@@ -90,7 +90,8 @@ std::string inspect_quorum_server(client::BlockingClient& connection,
   const std::vector<std::string> replies = connection.exchange(questions);
   const bool has_migrated = redis::has_migration_fence(replies[0]);
   cluster::DataMark mark = redis::mark_in(replies[1]).value_or(cluster::DataMark());
-  const uint64_t own_keys = (mark.origin ? 1 : 0) + (has_migrated ? 1 : 0) +
+  const bool has_ids = cluster::has_data_ids(wire::tree_of(replies[1]).text);
+  const uint64_t own_keys = (mark.origin || has_ids ? 1 : 0) + (has_migrated ? 1 : 0) +
                             (redis::has_sequence_key(replies[0]) ? 1 : 0);
   if (has_migrated && who.all_keys <= own_keys) mark.origin = {};
   const bool has_other_keys = who.keys > own_keys && (mark.view != 0 || !has_fence(connection));

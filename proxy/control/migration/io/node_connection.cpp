@@ -104,6 +104,7 @@ void NodeConnection::require_own_data() {
   const wire::RespTree text = keyspace_.ask(
       0, {"GETRANGE", std::string(cluster::kViewKey), "0", std::to_string(cluster::kMaxMarkBytes)});
   auto refusal = server().mark_check.refusal_for_deleting(cluster::parse_mark(text.text));
+  if (!refusal) refusal = server().mark_check.refusal_for_data_id(text.text);
   if (!refusal && keys::info_field(keyspace_.info("replication"), "role") != "master")
     refusal = "the server is a replica";
   if (refusal) throw keys::Error(endpoint_.name + ": " + *refusal);

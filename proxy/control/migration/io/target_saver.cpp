@@ -1,7 +1,6 @@
 #include "proxy/control/migration/io/target_saver.h"
 
 #include <chrono>
-#include <map>
 #include <thread>
 
 #include "backends/redis/persistence/persistence.h"
@@ -10,14 +9,9 @@
 namespace quorate::control {
 
 cluster::Persistence persistence_at(keys::Keyspace& server, const std::string& config_command) {
-  std::map<std::string_view, std::string> values;
-  for (const std::string_view name : redis::kPersistenceSettings) {
-    const wire::RespTree reply = server.ask(0, {config_command, "GET", std::string(name)});
-    if (reply.elements.size() != 2) return cluster::Persistence::kUnknown;
-    values[name] = reply.elements[1].text;
-  }
-  return redis::persistence_of(
-      [&](std::string_view name) { return std::optional<std::string_view>(values.at(name)); });
+  return redis::persistence_of([&](size_t i) {
+    return server.ask(0, {config_command, "GET", std::string(redis::kPersistenceSettings[i])});
+  });
 }
 
 CopierResult TargetSaver::save(const CopierTask& task, keys::Keyspace& server) {

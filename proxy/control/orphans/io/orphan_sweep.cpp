@@ -65,6 +65,7 @@ std::string check_mark(const relay::BackendPlan& server, const SweepOptions& ord
     redis::ask_for_mark(request);
     const std::string reply = connection.exchange(request);
     if (redis::is_transient_error(reply)) return wire::tree_of(reply).text;
+    if (auto why = server.mark_check.refusal_for_data_id(wire::tree_of(reply).text)) return *why;
     mark = redis::mark_in(reply);
   } else {
     memcached::append_get(request, memcached::CommandSet::kText, memcached::kOriginMark);

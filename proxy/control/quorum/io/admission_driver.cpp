@@ -99,6 +99,7 @@ void AdmissionDriver::take_marks(Exchange& exchange, const client::AsyncClient::
   result.is_being_emptied = wire::is_bulk(replies[1]);
   result.has_migration_fence = redis::has_migration_fence(replies[2]);
   result.has_sequence_key = redis::has_sequence_key(replies[2]);
+  result.has_data_ids = cluster::has_data_ids(wire::tree_of(replies[3]).text);
   result.mark = redis::mark_in(replies[3]).value_or(cluster::DataMark());
   const AdmitTask& task = exchange.task;
   if (task.action == kRead) return end(exchange, {});

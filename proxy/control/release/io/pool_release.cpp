@@ -105,7 +105,9 @@ class ShardRelease {
   /// The keys go only when the replicas are linked: until then, a mark shows whose data they have.
   void release(base::Instant end_of_scans) {
     for (ServerInRelease& server : servers_) {
-      if (goes_on() && plan_.has_shards) set_role(server);
+      if (!goes_on() || !plan_.has_shards) continue;
+      kill_leaders_connections(server);
+      set_role(server);
     }
     for (ServerInRelease& server : servers_) {
       if (goes_on() && server.plan.is_replica) await_link(server);
@@ -156,6 +158,14 @@ class ShardRelease {
   static bool may_replicate_from(ServerInRelease& source) {
     return !source.ask({"REPLCONF", "capa", "eof"}).is_error("NOPERM") &&
            !source.ask({"PSYNC", "no-id", "0", "failover"}).is_error("NOPERM");
+  }
+
+  /// A late command of a leader must not change a released server.
+  void kill_leaders_connections(ServerInRelease& server) const {
+    const std::string clients = server.ask({"CLIENT", "LIST", "TYPE", "normal"}).text;
+    for (const uint64_t id : redis::earlier_leader_connections(clients, {plan_.cluster_id.high},
+                                                               [](uint64_t) { return false; }))
+      server.run({"CLIENT", "KILL", "ID", std::to_string(id)});
   }
 
   void set_role(ServerInRelease& server) {

@@ -51,7 +51,7 @@ bool FailoverDriver::follow_term() {
   const uint64_t term =
       member_status.leads && member_status.stopped.empty() ? member_status.term : 0;
   if (std::exchange(term_, term) != term) {
-    requests_.forget_all();
+    requests_.begin_term(term);
     table_ = nullptr;
     failover_ = term != 0 ? std::make_unique<failover::Failover>(member::random_nonce) : nullptr;
   }

@@ -1,5 +1,6 @@
 #include "proxy/control/shards/io/forgery_watch.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 #include <variant>
@@ -41,11 +42,19 @@ void ForgeryWatch::close() {
 
 void ForgeryWatch::add_to(failover::ServerReport& report, cluster::BackendSerial backend) const {
   const auto found = servers_.find(backend);
-  if (found == servers_.end()) return;
+  const auto named = topology_.map().backends.find(backend);
+  // An adoption may just have given the backend another address.
+  if (found == servers_.end() || named == topology_.map().backends.end() ||
+      named->second.spec.address != found->second.address) {
+    return;
+  }
   const Server& server = found->second;
   if (server.changes.are_repeated(common::monotonic_now())) report.is_mark_changed = true;
   if (!server.check.unrepaired.warning.empty()) report.warning = server.check.unrepaired.warning;
   report.ignored = server.check.unrepaired.ignored;
+  if (server.of_data_id.join_refusal.empty()) return;
+  report.join_refusal = server.of_data_id.join_refusal;
+  report.foreign = server.of_data_id.foreign;
 }
 
 redis::CommandNames ForgeryWatch::names_for(const cluster::Backend& backend) const {
@@ -75,6 +84,10 @@ void ForgeryWatch::visit(const relay::BackendPlan& plan, const cluster::Backend&
   if (server.address != backend.spec.address || is_restarted) {
     async_client_.end(server.connection);
     server = {.address = backend.spec.address};
+  }
+  if (server.next_look != base::kNever) {
+    if (!server.has_data_id && backend.data_id != 0) server.next_look = {};
+    server.has_data_id = backend.data_id != 0;
   }
   // A server that shows no run_id gets only its first look.
   const bool is_first = server.next_look == base::Instant();
@@ -121,7 +134,10 @@ void ForgeryWatch::on_look(const cluster::Backend& backend, Server& server, cons
     claim.add({"CONFIG", "SET", cluster::kClaimSetting, to_text(claim_of(map, 0))});
     async_client_.ask(server.connection, claim.bytes, 1, [](const auto&) {});
   }
-  if (next == ForgeryCheck::Next::kRest) return rest(server);
+  if (next == ForgeryCheck::Next::kRest) {
+    rest(server);
+    return keep_data_id(backend, server, seen);
+  }
   if (next == ForgeryCheck::Next::kReadClaim) return look(backend, server, true);
   membership_.request(cluster::Change(cluster::NoteUnmarked{}),
                       [this, serial = backend.serial,
@@ -134,6 +150,53 @@ void ForgeryWatch::on_look(const cluster::Backend& backend, Server& server, cons
                         found->second.check.on_commit(done->index);
                         wake();
                       });
+}
+
+void ForgeryWatch::keep_data_id(const cluster::Backend& backend, Server& server,
+                                const OwnKeys& seen) {
+  const cluster::ClusterMap& map = topology_.map();
+  const cluster::Pool& pool = map.pools.at(backend.pool);
+  const config::PoolSettings* own = settings_.find_pool(pool.spec.name);
+  // The addresses of a DNS name come and go, and none stands for certain data.
+  if (has_shard_replicas(pool.spec.consistency) || pool.is_released() || own == nullptr ||
+      own->resolve != config::Resolve::kOne || server.address != backend.spec.address) {
+    server.of_data_id = {};
+    return;
+  }
+  if (!seen.data.empty()) server.of_data_id = report_of_data_id(map, backend, seen);
+  server.id_check.on_look(map, backend, seen, common::monotonic_now());
+  const bool is_clone = std::any_of(
+      servers_.begin(), servers_.lower_bound(backend.serial),
+      [&](const auto& older) { return server.id_check.is_clone_of(older.second.id_check); });
+  const DataIdScript script = server.id_check.script(map, backend, seen, is_clone);
+  if (script.commands.count() == 0) return note_data_id(backend, seen, 0, {});
+  async_client_.ask(
+      server.connection, script.commands.bytes, 1,
+      [this, &server, serial = backend.serial, seen, script](const auto& replies) {
+        const auto found = topology_.map().backends.find(serial);
+        if (found == topology_.map().backends.end() || found->second.spec.address != server.address)
+          return;
+        server.id_check.on_reply(replies.front());
+        if (script.is_repair) count_repair(found->second, server);
+        note_data_id(found->second, seen, script.id, replies.front());
+      });
+}
+
+void ForgeryWatch::note_data_id(const cluster::Backend& backend, const OwnKeys& seen, uint64_t id,
+                                std::string_view reply) {
+  const auto note = note_of_data_id(topology_.map(), backend, seen, id, reply);
+  if (note) data_ids_[backend.serial] = *note;
+  note_unmarked();
+}
+
+void ForgeryWatch::count_repair(const cluster::Backend& backend, Server& server) {
+  const base::Instant now = common::monotonic_now();
+  if (!server.changes.are_repeated(now)) {
+    common::log_warn("forged key of the cluster",
+                     {{"pool", topology_.map().pools.at(backend.pool).spec.name},
+                      {"backend", backend.spec.address}});
+  }
+  server.changes.note(now);
 }
 
 void ForgeryWatch::repair(const cluster::Backend& backend, Server& server, const OwnKeys& seen) {
@@ -156,24 +219,20 @@ void ForgeryWatch::on_repair(const cluster::Backend& backend, Server& server, co
     return;
   }
   // If the script has found nothing to repair, somebody has changed the key once more.
-  const base::Instant now = common::monotonic_now();
-  if (!server.changes.are_repeated(now)) {
-    common::log_warn("forged key of the cluster",
-                     {{"pool", topology_.map().pools.at(backend.pool).spec.name},
-                      {"backend", backend.spec.address}});
-  }
-  server.changes.note(now);
+  count_repair(backend, server);
   // This note makes the workers forget the fence of a forged mark.
   unmarked_[backend.serial] = {backend.serial, backend.unmarked_data, true};
   note_unmarked();
 }
 
 void ForgeryWatch::note_unmarked() {
-  if (is_noting_ || unmarked_.empty()) return;
+  if (is_noting_ || (unmarked_.empty() && data_ids_.empty())) return;
   cluster::NoteUnmarked note;
   while (!unmarked_.empty() && note.servers.size() < kMaxServersInNote) {
     note.servers.push_back(std::move(unmarked_.extract(unmarked_.begin()).mapped()));
   }
+  while (!data_ids_.empty() && note.ids.size() < kMaxServersInNote)
+    note.ids.push_back(std::move(data_ids_.extract(data_ids_.begin()).mapped()));
   is_noting_ = true;
   membership_.request(cluster::Change(std::move(note)), [this](const group::Outcome&) {
     is_noting_ = false;

@@ -1,6 +1,6 @@
 // ForgeryWatch: looks at the cluster's keys in each Redis server of a `none`, `async` or `all` pool
-// once a second, and repairs what forgery.h finds. Only the leader does so, from cluster version 4
-// on. ForgeryCheck decides each step. Runs on the control loop. Called by ShardService.
+// once a second, repairs what forgery.h finds, and keeps the data ids (data_id.h). Only the leader
+// does so, from cluster version 4 on. Runs on the control loop. Called by ShardService.
 #pragma once
 
 #include <uv.h>
@@ -14,6 +14,7 @@
 #include "proxy/common/timer.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/plan/io/topology.h"
+#include "proxy/control/shards/data_id.h"
 #include "proxy/control/shards/forgery.h"
 #include "proxy/member/membership.h"
 
@@ -34,7 +35,7 @@ class ForgeryWatch {
   void wake();
   void close();
 
-  /// Adds what the operator must know about forged keys at the server.
+  /// Adds what the operator must know about forged keys and foreign data at the server.
   void add_to(failover::ServerReport& report, cluster::BackendSerial backend) const;
 
  private:
@@ -45,6 +46,9 @@ class ForgeryWatch {
     base::Instant next_look{};
     ForgeryCheck check{};
     failover::MarkChanges changes{};
+    bool has_data_id = false;  // by the map; the first one is written at once
+    DataIdCheck id_check{};
+    failover::ServerReport of_data_id{};
   };
 
   void step();
@@ -52,6 +56,10 @@ class ForgeryWatch {
   void look(const cluster::Backend& backend, Server& server, bool asks_for_claim);
   void on_look(const cluster::Backend& backend, Server& server, const OwnKeys& seen,
                bool asks_for_claim);
+  void keep_data_id(const cluster::Backend& backend, Server& server, const OwnKeys& seen);
+  void note_data_id(const cluster::Backend& backend, const OwnKeys& seen, uint64_t id,
+                    std::string_view reply);
+  void count_repair(const cluster::Backend& backend, Server& server);
   void repair(const cluster::Backend& backend, Server& server, const OwnKeys& seen);
   void on_repair(const cluster::Backend& backend, Server& server, const OwnKeys& seen,
                  std::string_view reply);
@@ -66,6 +74,7 @@ class ForgeryWatch {
   common::Timer timer_;
   std::map<cluster::BackendSerial, Server> servers_;
   std::map<cluster::BackendSerial, cluster::NoteUnmarked::Server> unmarked_;  // not yet proposed
+  std::map<cluster::BackendSerial, cluster::NoteUnmarked::DataId> data_ids_;  // likewise
   bool is_noting_ = false;
 };
 

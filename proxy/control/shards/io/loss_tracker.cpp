@@ -9,6 +9,7 @@
 #include "consensus/base/format.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/changes/restart_proof.h"
+#include "proxy/control/shards/data_id.h"
 #include "proxy/control/shards/io/lost_file.h"
 #include "proxy/control/shards/shard_report.h"
 
@@ -36,24 +37,35 @@ cluster::LossFindings estimate_stands(cluster::LossFindings findings, std::strin
   return findings;
 }
 
-/// Returns how many keys of the shard's servers belong to quorate: the view, a migration's fence,
-/// and the sequence number of a shard with files.
-uint64_t own_keys_of(const cluster::Pool& pool, const cluster::Loss& loss) {
+/// Returns how many keys of the shard's servers belong to quorate: the view or the data id, a
+/// migration's fence, and the sequence number of a shard with files.
+uint64_t own_keys_of(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                     const cluster::Loss& loss) {
   const cluster::Shard* shard = pool.find_shard(loss.shard);
-  const bool has_ack_rounds = pool.spec.consistency == cluster::Consistency::kAll ||
-                              std::ranges::count(pool.spec.prefixes, cluster::Consistency::kAll,
-                                                 &cluster::PrefixRule::consistency) != 0;
   // Shard::sequence_since is 0 at a restart, so it cannot tell this.
   const bool has_sequence =
-      has_ack_rounds && shard != nullptr &&
+      pool.spec.has_keys_with(cluster::Consistency::kAll) && shard != nullptr &&
       std::ranges::any_of(shard->managed, &cluster::ManagedServer::is_persistent);
-  return 1 + (pool.migration_fence != 0 ? 1 : 0) + (has_sequence ? 1 : 0);
+  const auto server = map.backends.find(loss.successor);
+  const bool has_data_id = server != map.backends.end() && server->second.data_id != 0 &&
+                           !server->second.refuses_data_id && writes_data_ids(map, pool);
+  return (!pool.shards.empty() || has_data_id ? 1 : 0) + (pool.migration_fence != 0 ? 1 : 0) +
+         (has_sequence ? 1 : 0);
 }
 
 /// Returns false for a record that tells of no change of a primary.
 bool has_former_primary(const cluster::Loss& loss) {
   return !loss.former.run_id.empty() && loss.successor != cluster::BackendSerial{} &&
          loss.cause != cluster::LossCause::kRejoin;
+}
+
+/// Returns the record with the process that has got the migrated keys, if it is of a migration.
+cluster::Loss with_target_of_cutover(const cluster::Pool& pool, cluster::Loss loss) {
+  if (loss.cause != cluster::LossCause::kMigration || !pool.migration) return loss;
+  for (const cluster::MigrationServer& one : pool.migration->servers) {
+    if (one.server.backend == loss.successor) loss.former = one.server;
+  }
+  return loss;
 }
 
 /// Returns true if the loss has no former primary, and no write after the record can be missing.
@@ -89,14 +101,17 @@ void LossTracker::on_tick(member::Membership& membership, base::Instant now,
           awaits_proof(topology_.map(), loss, now - measurement.began)) {
         continue;
       }
-      const bool is_dated = known.unix_seconds != 0;  // the name of a file needs the time
-      Findings findings =
-          is_proved ? cluster::LossFindings{LossStage::kHarmless, known.unix_seconds}
-          : known.stage == LossStage::kNew
-              ? estimate(pool, loss, measurement, !membership.unreached_members().empty(), now)
-          : known.stage == LossStage::kUnread && is_dated ? count(pool, loss, measurement)
-                                                          : known;
-      if (!findings || !add_bounds(pool, loss, measurement, now, *findings)) continue;
+      Findings findings = known;
+      if (is_proved) {
+        findings = cluster::LossFindings{LossStage::kHarmless, known.unix_seconds};
+      } else if (known.stage == LossStage::kNew) {
+        findings = estimate(pool, loss, measurement, !membership.unreached_members().empty(), now);
+      } else if (known.stage == LossStage::kUnread && known.unix_seconds != 0) {
+        findings = count(pool, loss, measurement);  // the name of its file needs the time
+      }
+      if (!findings ||
+          !add_bounds(pool, with_target_of_cutover(pool, loss), measurement, now, *findings))
+        continue;
       if (findings->unix_seconds == 0) findings->unix_seconds = unix_seconds;
       if (has_ended_with_record(loss)) findings->bounds.until = findings->unix_seconds + 1;
       if (!findings->file.empty()) findings->member = membership.member_status().member;
@@ -166,7 +181,7 @@ LossTracker::Findings LossTracker::estimate(const cluster::Pool& pool, const clu
                           (loss.cause == cluster::LossCause::kTakeover && findings.offset != 0);
   const bool has_restarted = loss.cause == cluster::LossCause::kRestart;
   const uint64_t keys = measurement.successor_keys.value_or(successor->keys);
-  const uint64_t own_keys = own_keys_of(pool, loss);
+  const uint64_t own_keys = own_keys_of(topology_.map(), pool, loss);
   if (!has_copied) progress_.estimate_keys(loss.former, keys, own_keys, findings);
   // A cut can reset connections as a crash does, and a proxy beyond it may have gone on writing.
   if (is_proxy_away && !has_restarted && findings.writes == 0) findings.has_size = false;
@@ -179,20 +194,21 @@ LossTracker::Findings LossTracker::estimate(const cluster::Pool& pool, const clu
   return findings;
 }
 
-/// Returns false while the new primary has not said how much it has.
+/// Returns false while the servers have not said how much they have.
 bool LossTracker::add_bounds(const cluster::Pool& pool, const cluster::Loss& loss,
                              const Measurement& measurement, base::Instant now,
                              cluster::LossFindings& findings) const {
-  if (topology_.map().cluster_version < 4 || findings.is_nothing_lost() ||
-      !has_former_primary(loss))
-    return true;
+  if (topology_.map().cluster_version < 4 || findings.is_nothing_lost()) return true;
+  const bool has_waited = now - measurement.began >= kWaitForSuccessor;
+  if (loss.cause == cluster::LossCause::kLostQuorum)
+    return history_.note_keys_of_quorum(topology_.map(), pool, findings.bounds) || has_waited;
+  if (!has_former_primary(loss)) return true;
   findings.bounds.until = history_.end_of(loss.former);
   if (loss.findings.unix_seconds != 0) return true;  // clients have written since
   const redis::ServerProgress* successor = progress_.seen_since(loss.successor, measurement.began);
-  if (successor == nullptr || successor->is_loading)
-    return now - measurement.began >= kWaitForSuccessor;
+  if (successor == nullptr || successor->is_loading) return has_waited;
   history_.note_bounds(loss, *successor, measurement.successor_keys.value_or(successor->keys),
-                       own_keys_of(pool, loss), findings);
+                       own_keys_of(topology_.map(), pool, loss), findings);
   findings.remark.resize(std::min(findings.remark.size(), cluster::kMaxNameBytes));
   return true;
 }
@@ -237,9 +253,7 @@ cluster::LossFindings LossTracker::conclude(const cluster::Pool& pool, const clu
   cluster::LossFindings findings = estimate_stands(loss.findings, result.problem);
   if (result.end != ReadBack::End::kRead) {
     // The server has answered polls again, so they now show the end of its stream.
-    if (loss.cause != cluster::LossCause::kRejoin) {
-      progress_.estimate_tail(loss.former, findings, /*has_seen_end=*/true);
-    }
+    progress_.estimate_tail(loss.former, findings, /*has_seen_end=*/true);
     return findings;
   }
   findings.stage = LossStage::kCounted;

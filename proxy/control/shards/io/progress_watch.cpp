@@ -19,6 +19,8 @@ namespace {
 constexpr base::Duration kWatchTimeout = std::chrono::seconds(5);
 constexpr base::Duration kIdleWatchTimeout = std::chrono::minutes(1);
 constexpr base::Duration kWatchDialPause = std::chrono::milliseconds(250);
+/// A member that does not lead polls at every round, which is a little longer.
+constexpr base::Duration kPauseWithoutShards = std::chrono::milliseconds(900);
 /// Keeps a proxy below 500 polls a second.
 constexpr base::Duration kTimeForOnePoll = std::chrono::milliseconds(2);
 constexpr base::Duration kHistoryWritePause = std::chrono::seconds(5);
@@ -48,7 +50,8 @@ void ProgressWatch::on_tick(const Topology& topology, base::Duration interval, b
     const auto agreed = topology.map().backends.find(server->serial);
     if (agreed == topology.map().backends.end()) continue;
     const cluster::Pool& pool = topology.map().pools.at(agreed->second.pool);
-    if (pool.shards.empty() || pool.spec.protocol != cluster::Protocol::kRedis ||
+    const bool needs_bounds = !history_file_.empty() && (pool.spec.is_quorum() || pool.migration);
+    if ((pool.shards.empty() && !needs_bounds) || pool.spec.protocol != cluster::Protocol::kRedis ||
         agreed->second.state == cluster::BackendState::kRemoved) {
       continue;
     }
@@ -56,14 +59,19 @@ void ProgressWatch::on_tick(const Topology& topology, base::Duration interval, b
     Watched& watched = watched_[server->serial];
     const std::string& address = agreed->second.spec.address;
     if (watched.address != address) async_client_.end(watched.connection);
-    poll(*server, watched, now);
+    if (now >= watched.next_poll) {
+      poll(*server, watched, now);
+      watched.next_poll = pool.shards.empty() ? now + kPauseWithoutShards : now;
+    }
     watched.address = address;
     watched.persistence = agreed->second.persistence;
   }
   for (const auto& [serial, gone] : left) async_client_.end(gone.connection);
   table_.keep_only(topology.map());
   history_.keep_only(topology.map());
-  if (history_.server_count() != 0 && now >= next_write_) write_history(now);
+  if (history_.server_count() == 0 || now < next_write_) return;
+  history_.count_quorum_pools(topology.map());
+  write_history(now);
 }
 
 void ProgressWatch::write_history(base::Instant now) {

@@ -2,7 +2,8 @@
 // ProgressTable. Every proxy does so: each can then show the lag, and a member that becomes the
 // leader can estimate a loss that happened before. A member also keeps a ProgressHistory, and
 // writes it to its data_dir every few seconds, off the loop. Without that file only the bounds of a
-// loss are missing, so an error is logged and has no other effect.
+// loss are missing, so an error is logged and has no other effect. For these bounds, a member also
+// asks the servers of quorum pools, and those of any pool with a migration, once a second.
 //
 // A server has one connection, and at most one unanswered poll. Runs on the control loop.
 #pragma once
@@ -39,6 +40,7 @@ class ProgressWatch {
     client::ConnectionId connection{};
     bool is_asked = false;
     base::Instant next_dial{};
+    base::Instant next_poll{};
     std::string address{};  ///< `pool adopt` may give the backend another one
     cluster::Persistence persistence{};
   };

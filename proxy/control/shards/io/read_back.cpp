@@ -5,10 +5,12 @@
 #include <algorithm>
 #include <chrono>
 #include <optional>
+#include <thread>
 
 #include "backends/redis/server_progress.h"
 #include "backends/redis/shard_poll.h"
 #include "backends/wire/own_spelling.h"
+#include "consensus/failover/shard_servers.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
@@ -39,32 +41,30 @@ ReadBack refusal(const client::BlockingClient& connection, std::string_view requ
                                                    redis::without_arguments(reply.summary()))};
 }
 
-/// Returns nullopt if the server is the former primary, and refuses all writes from now on.
-std::optional<ReadBack> stop_writes(client::BlockingClient& connection, std::string_view config,
-                                    const cluster::Loss& loss) {
-  wire::RespTree reply = connection.ask({"WATCH", cluster::kViewKey});
-  if (!reply.is_ok()) return refusal(connection, "WATCH", reply);
+/// Returns nullopt when the server is the former primary, and refuses all writes.
+std::optional<ReadBack> await_end_of_writes(client::BlockingClient& connection,
+                                            std::string_view config, const cluster::Loss& loss,
+                                            const std::stop_token& stop) {
+  const base::Instant deadline = common::monotonic_now() + kReadBackSilence;
   std::string question;
   redis::ask_for_mark(question);
-  const auto mark = redis::mark_in(connection.exchange(question));
-  reply = connection.ask({wire::own_spelling("INFO")});
-  const redis::ServerProgress seen = redis::read_progress(reply.text);
-  if (seen.run_id.empty()) return refusal(connection, "INFO", reply);
-  if (auto why = refusal_to_stop_writes(loss, seen, mark)) return impossible(*why);
-  // With a lag of 0, Redis ignores min-replicas-to-write.
-  constexpr std::string_view kMaxLag = "min-replicas-max-lag";
-  if (connection.ask({config, "GET", kMaxLag}).text_of(kMaxLag) == "0")
-    connection.ask({config, "SET", kMaxLag, "10"});
-  const auto refuse_writes = [&] {
-    return connection.ask({config, "SET", "min-replicas-to-write", "99"});
-  };
-  connection.ask({"MULTI"});
-  const wire::RespTree queued = refuse_writes();
-  reply = connection.ask({"EXEC"});
-  if (reply.elements.size() == 1 && reply.elements[0].is_ok()) return std::nullopt;
-  // A server whose memory is full queues no command.
-  if (queued.is_error("OOM") && refuse_writes().is_ok()) return std::nullopt;
-  return refusal(connection, "CONFIG SET", queued.is_error() ? queued : reply);
+  while (!stop.stop_requested() && common::monotonic_now() < deadline) {
+    const auto mark = redis::mark_in(connection.exchange(question));
+    const wire::RespTree reply = connection.ask({wire::own_spelling("INFO")});
+    const redis::ServerProgress seen = redis::read_progress(reply.text);
+    if (seen.run_id.empty()) return refusal(connection, "INFO", reply);
+    if (auto why = refusal_to_read_back(loss, seen, mark)) return impossible(*why);
+    // Failover changes no setting that it cannot read.
+    const wire::RespTree limits = connection.ask({config, "GET", "min-replicas-*"});
+    if (limits.is_error()) return refusal(connection, "CONFIG GET", limits);
+    // With a lag of 0, Redis ignores min-replicas-to-write.
+    if (limits.text_of("min-replicas-to-write") == std::to_string(failover::kNoWriteReplicas) &&
+        limits.text_of("min-replicas-max-lag") != "0") {
+      return std::nullopt;
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  return ReadBack{ReadBack::End::kInterrupted, "the former primary still takes writes"};
 }
 
 /// Returns the offset at which the lead-in begins. REQUIRES: the backlog has `tail`.
@@ -95,7 +95,7 @@ ReadBack read_back(const relay::BackendPlan& server, const redis::CommandNames& 
   client::BlockingClient connection(client::address_of(server), config::Protocol::kRedis,
                                     {.user = server.user, .password = server.password},
                                     kReadBackSilence);
-  if (auto end = stop_writes(connection, names("CONFIG"), loss)) return *end;
+  if (auto end = await_end_of_writes(connection, names("CONFIG"), loss, stop)) return *end;
   wire::RespTree reply = connection.ask({wire::own_spelling("INFO")});
   const redis::ServerProgress seen = redis::read_progress(reply.text);
   if (seen.run_id.empty()) return refusal(connection, "INFO", reply);

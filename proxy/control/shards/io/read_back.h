@@ -1,12 +1,10 @@
 // Reads back the writes that a former primary has not shipped, as a replica would ask for them:
 //
-//   WATCH ~q:view ─► INFO ─► min-replicas-to-write 99 ─► INFO ─► PSYNC ─► StreamTail ─► LostFile
+//   wait for min-replicas-to-write 99 ─► INFO ─► PSYNC ─► StreamTail ─► LostFile
 //
 // The setting ends the stream: proxies with an old map, and commands that still lie in the server's
-// sockets, get -NOREPLICAS from then on. The setting stays until the server is a replica, or is
-// fenced (consensus/failover/fencing.h). It is made only at the process of the record, and only
-// while the server's view is older than the failover. So a former leader cannot stop a server that
-// is the primary again.
+// sockets, get -NOREPLICAS from then on. Failover makes it, and keeps it until the record is final.
+// This function changes nothing at the server, so it does no harm at a former leader.
 //
 // The function waits for the server and the disk, so it runs on a thread of its own.
 #pragma once

@@ -1,5 +1,6 @@
 #include "proxy/control/shards/io/server_requests.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 #include <variant>
@@ -7,6 +8,8 @@
 #include "backends/io/dialer.h"
 #include "backends/redis/requirements.h"
 #include "backends/redis/shard_poll.h"
+#include "backends/wire/own_spelling.h"
+#include "backends/wire/resp_tree.h"
 #include "consensus/base/pacing.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
@@ -51,7 +54,11 @@ struct ActionText {
   std::string operator()(const failover::SetDisklessLoad& action) const {
     return "set repl-diskless-load to " + action.value;
   }
+  std::string operator()(const failover::RewriteConfig&) const {
+    return "repeat CONFIG REWRITE, because an earlier one may have saved the replication password";
+  }
   std::string operator()(const failover::KillClients& action) const {
+    if (action.ids.empty()) return "close all connections, because CLIENT LIST is denied";
     return "close " + std::to_string(action.ids.size()) + " connections of proxies with an old map";
   }
 };
@@ -111,6 +118,9 @@ void ServerRequests::run(const failover::ServerRequest& request, const cluster::
         server.plan, kTimeout, [this, &server](const auto& why) { on_failure(server, why); });
     async_client_.set_max_bytes(server.connection, kMaxPollBytes);
     server.next_trial = {};
+    server.is_named = server.is_fenced = false;
+    leader_.cluster = map.cluster.high;
+    leader_.generation = map.generation;
   }
   const auto& asked = std::get<failover::Poll>(request.what);
   const base::Instant now = common::monotonic_now();
@@ -126,7 +136,7 @@ void ServerRequests::try_commands(Server& server, const failover::Poll& asked) {
     server.tried_at = common::monotonic_now();
     server.next_trial = is_fine ? base::kNever : server.tried_at + kBetweenTrials;
     server.capabilities = std::move(found);
-    poll(server, asked);
+    server.is_fenced ? poll(server, asked) : kill_earlier_connections(server, asked);
   };
   async_client_.set_timeout(server.connection, kTimeout);
   async_client_.ask(
@@ -141,6 +151,37 @@ void ServerRequests::try_commands(Server& server, const failover::Poll& asked) {
       });
 }
 
+void ServerRequests::kill_earlier_connections(Server& server, const failover::Poll& asked) {
+  using Replies = client::AsyncClient::Replies;
+  const auto go_on = [this, &server, asked](const Replies& replies) {
+    const auto busy = std::ranges::find_if(replies, redis::is_transient_error);
+    if (busy != replies.end())
+      return on_failure(server,
+                        {.text = redis::describe_error("CLIENT", wire::tree_of(*busy).text)});
+    if (wire::tree_of(replies.back()).is_error()) server.is_fenced = false;
+    poll(server, asked);
+  };
+  redis::Pipeline commands{.renamed = &server.names};
+  commands.add({"HELLO", "2", "SETNAME",
+                redis::leader_name(leader_, static_cast<uint64_t>(server.connection))});
+  commands.add({wire::own_spelling("CLIENT"), "LIST", "TYPE", "normal"});
+  async_client_.set_timeout(server.connection, kTimeout);
+  async_client_.ask(server.connection, commands.bytes, commands.count(),
+                    [this, &server, go_on](const Replies& replies) {
+                      if (!std::exchange(server.is_named, true))
+                        failover_->on_connected(server.request.ticket);
+                      server.is_fenced = true;
+                      const failover::KillClients earlier{redis::earlier_leader_connections(
+                          wire::tree_of(replies.back()).text, leader_, [this](uint64_t number) {
+                            return async_client_.is_open(client::ConnectionId{number});
+                          })};
+                      if (earlier.ids.empty()) return go_on(replies);
+                      const redis::Pipeline kills =
+                          redis::commands_of({earlier}, {}, {}, server.names);
+                      async_client_.ask(server.connection, kills.bytes, kills.count(), go_on);
+                    });
+}
+
 void ServerRequests::retry_postponed(const cluster::ClusterMap& map) {
   for (auto& [serial, server] : servers_) {
     if (server.is_postponed) run(failover::ServerRequest(server.request), map);
@@ -151,11 +192,19 @@ void ServerRequests::forget(cluster::BackendSerial backend) {
   const auto found = servers_.find(backend);
   if (found == servers_.end()) return;
   async_client_.end(found->second.connection);
+  // The server may go on as another backend, which must then kill this connection.
+  for (auto& [serial, other] : servers_) {
+    if (other.address != found->second.address) continue;
+    other.is_fenced = false;
+    other.next_trial = {};
+  }
   servers_.erase(found);
 }
 
-void ServerRequests::forget_all() {
-  while (!servers_.empty()) forget(servers_.begin()->first);
+void ServerRequests::begin_term(uint64_t term) {
+  for (const auto& [serial, server] : servers_) async_client_.end(server.connection);
+  servers_.clear();
+  leader_.term = term;
 }
 
 void ServerRequests::close() {

@@ -5,7 +5,8 @@
 // that was seen, and only while the view is the one that was seen.
 //
 // The first poll on a connection also tries the commands that a shard needs (requirements.h), and
-// so do later ones while the server refuses any.
+// so do later ones while the server refuses any. It then kills the earlier connections of leaders
+// (server_command.h).
 //
 // Each request is answered once, within kTimeout, unless its server is forgotten first. Runs on the
 // control loop. Called by FailoverDriver.
@@ -18,6 +19,7 @@
 #include <memory>
 #include <string>
 
+#include "backends/redis/connection_names.h"
 #include "backends/redis/shard_command.h"
 #include "consensus/base/error.h"
 #include "consensus/failover/failover.h"
@@ -34,12 +36,13 @@ class ServerRequests {
                  const std::unique_ptr<failover::Failover>& failover,
                  std::function<void()> on_answer);
 
-  /// REQUIRES: `failover` stays the same until the answer, or until forget_all().
+  /// REQUIRES: `failover` stays the same until the answer, or until begin_term().
   void run(const failover::ServerRequest& request, const cluster::ClusterMap& map);
   void retry_postponed(const cluster::ClusterMap& map);
   /// Closes the connection to the server.
   void forget(cluster::BackendSerial backend);
-  void forget_all();
+  /// Closes all connections. `term` is the Raft term in which this member leads, or 0.
+  void begin_term(uint64_t term);
   void close();
 
  private:
@@ -54,6 +57,8 @@ class ServerRequests {
     bool is_linked = false;      ///< likewise
     base::Instant tried_at{};
     base::Instant next_trial{};
+    bool is_named = false;
+    bool is_fenced = false;     ///< the earlier connections of leaders are killed
     bool is_watched = false;    ///< the WATCH of the last poll still stands
     bool is_asked = false;      ///< `request` has no answer yet
     bool is_postponed = false;  ///< `request` waits until this proxy may connect
@@ -65,6 +70,8 @@ class ServerRequests {
   bool find_server(Server& server, const failover::ServerRequest& request,
                    const cluster::ClusterMap& map);
   void try_commands(Server& server, const failover::Poll& poll);
+  /// Goes on with the poll, also if the server lacks a right for this step. The trial reports that.
+  void kill_earlier_connections(Server& server, const failover::Poll& poll);
   void poll(Server& server, const failover::Poll& poll);
   void prompt(const Server& server);
   void command(Server& server, const failover::ServerCommand& command,
@@ -78,6 +85,7 @@ class ServerRequests {
   const std::unique_ptr<failover::Failover>& failover_;
   std::function<void()> on_answer_;
   client::AsyncClient async_client_;
+  redis::LeaderTerm leader_;
   std::map<cluster::BackendSerial, Server> servers_;
 };
 

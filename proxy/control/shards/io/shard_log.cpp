@@ -44,9 +44,7 @@ void log_roles(const cluster::ClusterMap& map, const cluster::Pool& pool,
 }
 
 void log_failover(const cluster::Pool& pool, const cluster::Loss& loss, bool is_first_news) {
-  const bool is_rejoin = loss.cause == cluster::LossCause::kRejoin;
   common::log_warn(!is_first_news               ? "loss settled"
-                   : is_rejoin                  ? "writes outside the shard"
                    : loss.former.run_id.empty() ? "loss"
                                                 : "failover",
                    {{"pool", pool.spec.name},

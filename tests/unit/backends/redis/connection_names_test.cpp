@@ -28,5 +28,17 @@ TEST_CASE("the words of another client neither spare a connection nor end one") 
   CHECK(outdated_connections(clients, 5) == std::vector<uint64_t>{1});
 }
 
+TEST_CASE("a leader ends the connections of earlier leaders, and those that it has given up") {
+  const LeaderTerm own{.cluster = 7, .generation = 2, .term = 5};
+  const std::string clients =
+      listed(1, leader_name({7, 1, 9}, 3)) + listed(2, leader_name({7, 2, 4}, 3)) +
+      listed(3, leader_name(own, 2)) + listed(4, leader_name(own, 3)) +
+      listed(5, leader_name({7, 2, 6}, 1)) + listed(6, leader_name({7, 3, 1}, 1)) +
+      listed(7, leader_name({8, 1, 1}, 1)) + listed(8, connection_name(7, 1));
+  const auto is_in_use = [](uint64_t number) { return number == 3; };
+  CHECK(earlier_leader_connections(clients, own, is_in_use) == std::vector<uint64_t>{1, 2, 3});
+  CHECK(earlier_leader_connections(clients, {.cluster = 7}, is_in_use).size() == 6);
+}
+
 }  // namespace
 }  // namespace quorate::redis

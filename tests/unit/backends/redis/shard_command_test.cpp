@@ -39,6 +39,19 @@ TEST_CASE("limits are set in a transaction only if they are conditional") {
   CHECK(commands_of({failover::SetLimits{{}, true}}, {}, {}).bytes == expected.bytes);
 }
 
+TEST_CASE("all clients are killed without a list, or in the transaction of a promotion") {
+  Pipeline kill;
+  kill.add({"CLIENT", "KILL", "TYPE", "normal"});
+  CHECK(commands_of({failover::KillClients{}}, {}, {}).bytes == kill.bytes);
+  Pipeline expected;
+  expected.add({"mULTI"});
+  expected.bytes += kill.bytes;
+  expected.add({"REPLICAOF", "NO", "ONE"});
+  expected.add({"eXEC"});
+  CHECK(commands_of({.action = failover::Detach{}, .kills_clients = true}, {}, {}).bytes ==
+        expected.bytes);
+}
+
 TEST_CASE("a command is done, overtaken, refused or unknown") {
   const auto ending_with = [](const char* reply) {
     return end_of_command({failover::Detach{}}, {"+OK\r\n", "+QUEUED\r\n", reply});

@@ -118,13 +118,16 @@ TEST_CASE("INFO gives the offsets, and the successful calls of commands that wri
       "master_repl_offset:18446744073709551615\r\nsecond_repl_offset:-1\r\n"
       "db0:keys=3,expires=1\r\ndb5:keys=4,expires=0\r\nrdb_last_load_keys_loaded:2\r\n"
       "cmdstat_set:calls=10,usec=1,rejected_calls=5,failed_calls=1\r\ncmdstat_get:calls=99\r\n"
-      "cmdstat_xgroup|create:calls=2\r\ncmdstat_config|set:calls=50\r\ncmdstat_bf.add:calls=1\r\n");
+      "cmdstat_xgroup|create:calls=2\r\ncmdstat_config|set:calls=50\r\ncmdstat_bf.add:calls=1\r\n"
+      "cmdstat_FT._LIST:calls=4\r\ncmdstat_commandlog|len:calls=4\r\n"
+      "cmdstat_config|rewrite:calls=3,failed_calls=1\r\n");
   CHECK(progress.is_primary);
   CHECK(progress.former_stream.empty());
   CHECK(progress.offset == uint64_t{1} << 56);
   CHECK(progress.keys == 7);
   CHECK(progress.loaded_keys == 2);
   CHECK(progress.writes == 12);
+  CHECK(progress.rewrites == 2);
   CHECK(read_progress("-NOPERM no\r\n").run_id.empty());
 }
 

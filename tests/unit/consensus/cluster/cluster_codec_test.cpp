@@ -133,7 +133,7 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       RaiseGcWatermarks{PoolSerial{1}, {{2, {{3, 4}, 5}}}},
       NoteEvidence{BackendSerial{1}, 2, {"w", "k", "a", 3}},
       DrainFaultyBackend{BackendSerial{1}},
-      NoteUnmarked{{{BackendSerial{1}, "d", true}}},
+      NoteUnmarked{{{BackendSerial{1}, "d", true}}, {{BackendSerial{2}, "a:1", 3, true}}},
       AcknowledgeLosses{PoolSerial{1}, 2},
       RequestSave{PoolSerial{1}, {BackendSerial{2}}, BackendSerial{3}, Persistence::kAlways, true},
       NoteSave{BackendSerial{1}, 2, "p"},

@@ -78,6 +78,18 @@ TEST_CASE("a claim survives its text, and an operator's address is no claim") {
     CHECK_FALSE(parse_claim(text));
 }
 
+TEST_CASE("the data ids of several clusters share the key, and are no mark") {
+  std::string value = "what a script has left";
+  for (uint64_t cluster = 1; cluster <= 30; ++cluster) {
+    CHECK(data_id_in(value, {cluster, cluster}) == 0);
+    value = with_data_id(value, {cluster, cluster}, UINT64_MAX - cluster);
+    CHECK(value.size() <= kMaxMarkBytes);
+    CHECK_FALSE(parse_mark(value));
+    for (uint64_t one = cluster; one > 0 && one + 13 > cluster; --one)
+      CHECK(data_id_in(value, {one, one}) == UINT64_MAX - one);
+  }
+}
+
 TEST_CASE_FIXTURE(TwoShards, "only a mark of another origin makes a server foreign") {
   CHECK_FALSE(is_foreign(map, backend("b"), {}, 100));
   CHECK_FALSE(is_foreign(map, backend("b"), origin("a"), 100));

@@ -105,5 +105,33 @@ TEST_CASE_FIXTURE(ScriptedShard, "the report of a foreign server says who has ta
   CHECK_FALSE(has_got<ReplicaOf>(kB));
 }
 
+TEST_CASE_FIXTURE(ScriptedShard, "a released replica may hide its mark, and blocks no election") {
+  open_with_copy();
+  map.backends.at(kB).state = cluster::BackendState::kDraining;
+  b = {.run_id = "b2", .keys = 9, .hides_view = true, .is_replica = true, .replid = "of b2"};
+  b.settings.limits.serves_stale = false;
+  shard().find_managed(kB)->own = b.settings.limits;
+  a.run_id = "a2";
+  pass(2s);
+  CHECK_FALSE(has_got<SetLimits>(kB));
+  CHECK(shard().primary.run_id == "a2");
+}
+
+TEST_CASE_FIXTURE(ScriptedShard, "the fence of a former primary signs no forged view") {
+  map.cluster_version = 4;
+  open_with_copy();
+  map.backends.at(kB).state = cluster::BackendState::kEjected;
+  shard().find_managed(kB)->fence = shard().fence = 5;
+  b = {.run_id = "b",
+       .keys = 9,
+       .mark = mark(1'000'000),
+       .replid = "of b",
+       .former_replid = "of its file",
+       .settings = {.claim = claim_of(map, 4)}};
+  pass(2s);
+  CHECK(b.mark.view == 4);
+  CHECK(b.mark.fence == 5);
+}
+
 }  // namespace
 }  // namespace quorate::failover

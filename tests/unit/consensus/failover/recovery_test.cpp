@@ -50,6 +50,28 @@ TEST_CASE_FIXTURE(RecoveredShard, "a replica that the lost members have promoted
   CHECK(keeps_keys(kA));
 }
 
+TEST_CASE_FIXTURE(RecoveredShard,
+                  "a released server is no running copy, although it has the view") {
+  shard().replicas.clear();
+  shard().find_managed(kB)->released.is_set = true;
+  map.backends.at(kB).state = cluster::BackendState::kDraining;
+  b.is_replica = false;
+  lose_primary();
+  recover();
+  CHECK(shard().is_recovering());
+}
+
+TEST_CASE_FIXTURE(RecoveredShard, "a chosen server is not promoted with other data") {
+  lose_primary();
+  refusals[kB] = Detach{};
+  recover();
+  REQUIRE(shard().recovery.chosen.backend == kB);
+  b = {.run_id = "b", .keys = 1, .is_replica = true, .replid = "of a stranger"};
+  refusals.clear();
+  pass(5s);
+  CHECK(shard().is_recovering());
+}
+
 TEST_CASE_FIXTURE(RecoveredShard, "a server that returns keeps its keys if it may be ahead") {
   const uint32_t view = shard().sequence_since = shard().view;
   b.sequence = cluster::kFirstSequence + 7;

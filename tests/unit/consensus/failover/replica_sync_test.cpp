@@ -1,4 +1,5 @@
 // Joins that fail or must wait.
+#include "consensus/failover/admission.h"
 #include "tests/unit/consensus/failover/scripted_shard.h"
 
 namespace quorate::failover {
@@ -45,6 +46,24 @@ TEST_CASE_FIXTURE(ScriptedShard,
   CHECK(has_got<ReplicaOf>(kB));
 }
 
+TEST_CASE_FIXTURE(ScriptedShard, "a primary that was a writable replica gives a full resync") {
+  open_with_copy();
+  bool is_read_only = true;
+  SUBCASE("read-only") {}
+  SUBCASE("writable") { is_read_only = false; }
+  shard().find_managed(kA)->own.is_read_only = is_read_only;
+  pool().losses.count = 1;
+  pool().losses.records = {{.number = 1,
+                            .view = 5,
+                            .cause = cluster::LossCause::kDemotion,
+                            .successor = kA,
+                            .findings = {.stage = cluster::LossStage::kEstimated}}};
+  b.mark = mark(4);
+  pass(1s);
+  CHECK(has_got<Detach>(kB) == !is_read_only);
+  CHECK(has_got<ReplicaOf>(kB));
+}
+
 TEST_CASE_FIXTURE(ScriptedShard, "a protected server does not join while it receives a snapshot") {
   open_with_copy();
   shard().find_managed(kB)->protected_above = 5;
@@ -57,18 +76,30 @@ TEST_CASE_FIXTURE(ScriptedShard, "a protected server does not join while it rece
 }
 
 TEST_CASE_FIXTURE(ScriptedShard,
-                  "writes that a server took outside its shard are recorded, and not overwritten") {
+                  "writes that a server took outside its shard are not overwritten") {
   open_with_copy();
   shard().find_managed(kB)->released = {.is_set = true, .writes = 4, .offset = 100};
   b = {.run_id = "b", .keys = 9, .mark = mark(5), .replid = "of b", .offset = 200, .writes = 7};
   pass(1s);
-  REQUIRE(pool().losses.records.size() == 1);
-  const cluster::Loss& loss = pool().losses.records.front();
-  CHECK(loss.cause == cluster::LossCause::kRejoin);
-  CHECK(loss.findings.writes == 3);
-  CHECK(loss.findings.offset == 101);
-  CHECK(pool().losses.estimated_writes == 3);
+  b.run_id = "b2";
+  b.writes = 0;
+  pass(1s);
+  check_report(kB, "may have taken writes outside its shard");
   CHECK_FALSE(has_got<ReplicaOf>(kB));
+}
+
+TEST_CASE_FIXTURE(ScriptedShard,
+                  "the leader's detachment of a diverged replica is no direct write") {
+  open_with_copy();
+  shard().mark_key = {1, 2};
+  shard().find_managed(kB)->has_diverged = true;
+  b.is_replica = false;
+  b.former_replid = std::exchange(b.replid, "of b");
+  b.former_end = b.offset++;
+  b.writes = 7;
+  CHECK(has_own_writes(shard(), a, kB, b));
+  b.settings.limits.min_replicas = 99;
+  CHECK_FALSE(has_own_writes(shard(), a, kB, b));
 }
 
 }  // namespace

@@ -114,6 +114,7 @@ class ScriptedShard {
     ServerState& server = request.backend == kA ? a : b;
     if (misses.contains(request.backend))
       return failover_.on_poll_failed(request.ticket, misses.at(request.backend), "away", now_);
+    server.rewrites = server.rewrites.value_or(0);
     if (command == nullptr) return failover_.on_poll_reply(request.ticket, server, now_);
     actions_[request.backend].push_back(command->action);
     const auto refusal = refusals.find(request.backend);

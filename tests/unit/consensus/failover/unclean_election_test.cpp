@@ -62,6 +62,32 @@ TEST_CASE("the newest file wins in each order of booting, with fewer keys") {
   }
 }
 
+TEST_CASE_FIXTURE(PoweredShard, "the sequence number orders files after it has ceased to count") {
+  shard().sequence_since = 0;
+  boot(kA, 10, 9);
+  boot(kB, 20, 5);
+  CHECK(shard().primary.backend == kB);
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "the view of its own promotion does not protect a server") {
+  shard().find_managed(kB)->protected_above = last_mark.view;
+  boot(kA, 10, 9);
+  boot(kB, 20, 5);
+  CHECK(shard().primary.backend == kB);
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "a promotion skips the view that a silent replica may have got") {
+  done(map, cluster::AddBackend{pool().serial, {.name = "c", .address = "c:1", .shard = "a"}});
+  const cluster::BackendSerial silent{3};
+  shard().replicas.push_back({{silent, "c"}, cluster::ReplicaStage::kInSync});
+  misses = {{silent, Miss::kSilent}};
+  const uint32_t view = shard().view;
+  lose_primary();
+  pass(1s);
+  CHECK(shard().primary.backend == kB);
+  CHECK(shard().since == view + 2);
+}
+
 TEST_CASE("a server with a new log may have started from a snapshot") {
   for (const bool has_new_log : {false, true}) {
     PoweredShard site;
@@ -88,6 +114,19 @@ TEST_CASE_FIXTURE(PoweredShard, "a server that was given up keeps newer writes")
   boot(missing, 20, 5);
   CHECK(is_protected(missing));
   CHECK_FALSE(has_got<ReplicaOf>(missing));
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "without a sequence number, only a synced log has all writes") {
+  bool is_synced = false;
+  SUBCASE("everysec") {}
+  SUBCASE("always") { is_synced = true; }
+  pool().spec.consistency = cluster::Consistency::kAsync;
+  map.backends.at(kA).persistence =
+      is_synced ? cluster::Persistence::kAlways : cluster::Persistence::kEverySecond;
+  boot(kA, 0 - cluster::kFirstSequence, 9);
+  REQUIRE(shard().primary.run_id == "a2");
+  boot(kB, 0 - cluster::kFirstSequence, 5);
+  CHECK(is_protected(kB) == !is_synced);
 }
 
 TEST_CASE_FIXTURE(PoweredShard, "a server that was given up joins if it has no newer write") {

@@ -13,6 +13,7 @@
 #include "backends/redis/placement_guard.h"
 #include "backends/redis/quorum/acceptor.h"
 #include "consensus/cluster/changes/adoption.h"
+#include "proxy/control/apply/reload_lines.h"
 #include "proxy/control/inspection/server_facts.h"
 #include "proxy/control/migration/copier_task.h"
 #include "proxy/control/orphans/orphans.h"
@@ -187,7 +188,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("a read-back stops the writes only of the former primary with its old data") {
+TEST_CASE("a read-back reads only the former primary with its old data") {
   cluster::Loss loss;
   loss.former.run_id = "former";
   loss.view = 5;
@@ -197,10 +198,26 @@ TEST_CASE("a read-back stops the writes only of the former primary with its old 
       seen.run_id = has_restarted ? "new" : "former";
       seen.is_primary = is_primary;
       const auto mark = view != 0 ? std::optional(cluster::DataMark{view}) : std::nullopt;
-      CHECK(!refusal_to_stop_writes(loss, seen, mark) ==
-            (!has_restarted && is_primary && view < 5));
+      CHECK(!refusal_to_read_back(loss, seen, mark) == (!has_restarted && is_primary && view < 5));
     });
   }
+}
+
+TEST_CASE("a start notices another db, also where several backends share a server") {
+  const auto with = [](const std::map<std::string, uint32_t>& databases) {
+    config::Settings settings;
+    config::PoolSettings& pool = settings.pools.emplace_back();
+    pool.protocol = config::Protocol::kRedis;
+    for (const auto& [name, db] : databases)
+      pool.backends.push_back({.address = {.host = "h", .port = 1}, .name = name, .db = db});
+    return settings;
+  };
+  const std::string former = databases_of(with({{"a", 0}, {"b", 1}}));
+  CHECK_FALSE(changed_database(former, with({{"a", 0}, {"b", 1}, {"added", 2}})));
+  CHECK_FALSE(changed_database(former, with({{"a", 0}})));
+  CHECK_FALSE(changed_database(former, with({{"renamed", 1}})));
+  CHECK(changed_database(former, with({{"a", 1}, {"b", 0}})));
+  CHECK(changed_database(former, with({{"a", 0}, {"renamed", 2}})));
 }
 
 TEST_CASE("a release overwrites a replica only if its primary has all of its data") {
@@ -345,6 +362,18 @@ TEST_CASE("a sweep deletes nothing on a server that may also be in use under ano
         CHECK(!refusal_by_alias(server, {use}, protocol, identify) ==
               (are_both_known && !is_same_server));
       });
+}
+
+TEST_CASE("the hint for a server of another cluster tells if that cluster has fenced it") {
+  const cluster::ClusterMap map = cache_map();
+  const cluster::MarkCheck check = mark_check_of(map, map.backends.begin()->second);
+  for (const uint32_t fence : {5U, 6U}) {
+    uint32_t known_fence = 0;
+    const std::string hint =
+        check.judge(cluster::DataMark{5, fence, kForeign}, known_fence).refusal;
+    CHECK(hint.ends_with("delete its key ~q:view"));
+    CHECK((hint.find("its keys may be old") != std::string::npos) == (fence == 6));
+  }
 }
 
 TEST_CASE("a sweep deletes nothing on a server that has the mark or only the keys of another") {

@@ -111,6 +111,8 @@ TEST_CASE("what a pool lost is told before it goes on without") {
         map.find_backend(pool, "z")->serial);
   CHECK(change_of<cluster::ThawSlots>(command.value(), 2).pool == pool);
   CHECK(command.value().consequences.back().starts_with("4096 of 4096 slots: acknowledged"));
+  map.backends.at(map.find_backend(pool, "y")->serial).state = cluster::BackendState::kEjected;
+  CHECK(recover(R"(,"without":["x","z"])").error().starts_with("y is ejected"));
   CHECK(refusal(R"({"do":"pool recover","pool":"q"})").find("no replicas") != std::string::npos);
 }
 

@@ -200,6 +200,24 @@ TEST_CASE_FIXTURE(SavingPool, "a server that cannot save stops no other, and nee
   CHECK(waits_for().empty());
 }
 
+TEST_CASE_FIXTURE(SavingPool, "an optional save is dropped, and opens no gate of another step") {
+  make_shard();
+  servers["a"].forbids_saves = true;
+  const OperatorRequest optional{.action = "pool save", .texts = {{"optional", "yes"}}};
+  for (int repeated = 0; repeated < 2; ++repeated) {
+    command(optional);
+    run(10s);
+    CHECK(waits_for().empty());
+    CHECK(backend("a").saves.problem.starts_with("refuses BGSAVE"));
+  }
+  CHECK(servers["b"].saves == 2);
+  command({.action = "backend remove", .name = "b"});
+  command(optional);
+  run(10s);
+  CHECK(waits_for().starts_with("a:1 refuses BGSAVE"));
+  CHECK_FALSE(gate_of_files(map, backend("b")).is_open);
+}
+
 TEST_CASE_FIXTURE(SavingPool, "a server with files leaves its shard after the others have saved") {
   make_shard();
   const OperatorRequest removal{.action = "backend remove", .name = "b"};
@@ -257,6 +275,44 @@ TEST_CASE_FIXTURE(SavingPool, "the server that persists most leaves its shard on
       command({.action = "backend replace", .name = "c", .address = "d:1", .force = true});
   command(*parse_operator_request(replacement.then));
   CHECK_FALSE(has("c"));
+}
+
+TEST_CASE_FIXTURE(SavingPool, "each server that may become the primary saves before `none`") {
+  make_shard();
+  set("b", Persistence::kAlways);
+  set("c", Persistence::kNone);
+  OperatorRequest request{.action = "pool set", .consistency = "none"};
+  const auto refused = plan_operator_command(request, map, {});
+  REQUIRE_FALSE(refused.ok());
+  CHECK(refused.error().starts_with("the primary a persists less than b"));
+  request.force = true;
+  command(request);
+  CHECK(backend("a").saves.is_pending());
+  CHECK(backend("b").saves.is_pending());
+  CHECK_FALSE(backend("c").saves.is_pending());
+}
+
+TEST_CASE_FIXTURE(SavingPool, "the refusal of a removal names all that --force would override") {
+  const OperatorRequest removal{.action = "backend remove", .name = "b"};
+  const auto names = [&](const char* words) {
+    const auto refused = plan_operator_command(removal, map, {});
+    return !refused.ok() && refused.error().find(words) != std::string::npos;
+  };
+  SUBCASE("in a shard") {
+    make_shard();
+    command({.action = "pool set", .numbers = {{"min_copies", 3}}});
+    set("b", Persistence::kAlways);
+    CHECK(names("would refuse writes"));
+    CHECK(names("persist less than b"));
+    CHECK(names("not made to save"));
+  }
+  SUBCASE("in a migration") {
+    map = cluster::map_with_pool(cluster::OnEject::kKeep, "--", 0, /*min_up=*/2);
+    done(map, cluster::RaiseVersion{4});
+    map.members[cluster::MemberId{1}].role = cluster::MemberRole::kVoter;
+    CHECK(names("min_up = 2"));
+    CHECK(names("persists less than their source"));
+  }
 }
 
 TEST_CASE_FIXTURE(SavingPool, "a slot leaves a server with files after its new replica has saved") {

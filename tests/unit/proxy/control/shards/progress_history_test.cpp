@@ -3,6 +3,8 @@
 
 #include <doctest/doctest.h>
 
+#include "tests/unit/consensus/cluster/quorum_maps.h"
+
 namespace quorate::control {
 namespace {
 
@@ -127,6 +129,44 @@ TEST_CASE("a damaged file is an empty history") {
   WatchedPair pair;
   pair.run_until(10);
   CHECK(ProgressHistory::decode(pair.history.encode().substr(0, 50)).server_count() == 0);
+}
+
+/// Shows `history` the servers a, b, … of a quorum pool, with so many keys of clients.
+void see_replicas(ProgressHistory& history, const cluster::ClusterMap& map,
+                  const std::vector<uint64_t>& keys) {
+  for (size_t i = 0; i < keys.size(); ++i) {
+    const cluster::Backend& server = map.backends.at(named(map, {static_cast<char>('a' + i)}));
+    history.saw(server.serial, Persistence::kSnapshots,
+                {.run_id = server.run_id, .keys = 2 * keys[i] + 2}, 5000, 5000);
+  }
+}
+
+TEST_CASE("the keys after a lost quorum are those of the fullest replica that is alive") {
+  cluster::ClusterMap map = cluster::map_of(3);
+  ProgressHistory history;
+  see_replicas(history, map, {90, 100, 100});
+  history.count_quorum_pools(map);
+  history = ProgressHistory::decode(history.encode());
+  map.backends.at(named(map, "c")).state = cluster::BackendState::kEjected;
+  for (const char* name : {"a", "b"}) map.backends.at(named(map, name)).run_id += "-new";
+  history.count_quorum_pools(map);
+  cluster::LossBounds bounds;
+  CHECK_FALSE(history.note_keys_of_quorum(map, store(map), bounds));
+  see_replicas(history, map, {40, 30});
+  CHECK(history.note_keys_of_quorum(map, store(map), bounds));
+  CHECK(bounds.keys_before == 100);
+  CHECK(bounds.keys_after == 40);
+}
+
+TEST_CASE("one liar does not raise the key counts of a byzantine pool") {
+  const cluster::ClusterMap map = cluster::byzantine_map_of(4);
+  ProgressHistory history;
+  see_replicas(history, map, {100, 1'000'000, 100, 90});
+  history.count_quorum_pools(map);
+  cluster::LossBounds bounds;
+  CHECK(history.note_keys_of_quorum(map, store(map), bounds));
+  CHECK(bounds.keys_before == 100);
+  CHECK(bounds.keys_after == 100);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-#include "proxy/control/rollout/io/stages_file.h"
+#include "proxy/control/io/state_file.h"
 
 #include <filesystem>
 #include <system_error>
@@ -11,31 +11,30 @@
 
 namespace quorate::control {
 
-std::optional<std::string> StagesFile::read(const std::string& data_dir) {
+std::optional<std::string> StateFile::read(const std::string& data_dir, const std::string& name) {
   if (data_dir.empty()) return std::nullopt;
-  path_ = data_dir + "/encryption-stages";
+  path_ = data_dir + "/" + name;
   std::error_code error;
   if (!std::filesystem::exists(path_, error)) return std::nullopt;
   auto bytes = config::read_file(path_, 64 * limits::kMiB);
   if (!bytes) return path_ + ": " + bytes.error();
   saved_ = std::move(bytes).value();
-  if (stages_.inherit(saved_)) return std::nullopt;
-  return path_ + " is damaged";
+  return std::nullopt;
 }
 
-void StagesFile::on_tick(const Tick&) {
+void StateFile::on_tick(const Tick&) {
   has_started_ = true;
   save();
 }
 
-void StagesFile::close() {
+void StateFile::close() {
   if (has_started_) save();
 }
 
-void StagesFile::save() {
+void StateFile::save() {
   if (!may_differ_ || is_writing_ || !owns_data_dir_()) return;
   may_differ_ = false;
-  const std::string bytes = stages_.encode();
+  const std::string bytes = encode_();
   if (bytes == saved_) return;
   is_writing_ = true;
   common::run_in_background<std::string>(
@@ -46,7 +45,7 @@ void StagesFile::save() {
       [this, bytes](const std::string& problem) {
         is_writing_ = false;
         if (std::exchange(logged_problem_, problem) != problem && !problem.empty())
-          common::log_warn("cannot save the stages of encryption",
+          common::log_warn("cannot save a file of the data_dir",
                            {{"file", path_}, {"why", problem}});
         if (!problem.empty()) {
           may_differ_ = true;  // the next tick tries again
