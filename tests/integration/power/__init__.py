@@ -1,0 +1,1 @@
+"""Power failures of a whole site."""
