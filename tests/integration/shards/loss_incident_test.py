@@ -135,6 +135,9 @@ class Backups(IncidentTest, BackupTest):
             self.refused(refused, "unacknowledged loss", "no backup was written")
         self.assertEqual(Path(self.file).read_bytes(), good)
         self.through(member, "SET", "later", 1)
+        # The health checks may find the restart later than the leader. A restore would take that for a second one.
+        run_id = info(server)["run_id"]
+        wait_until(lambda: pool_of(member)["backends"][0]["run_id"].startswith(run_id), "the new process in the status")
         self.assertIn("keep the older backups", self.ok(member.cli("backup", self.path("new.zst"))))
         self.ok(member.cli("restore", self.file))
         self.acknowledge_loss(member)

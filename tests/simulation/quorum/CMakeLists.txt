@@ -29,6 +29,8 @@ quorate_test_program(quorum_simulation ${sources} HEADERS cluster)
 target_link_libraries(quorum_simulation PRIVATE quorate_quorum scripted_server
   serial_history quorate_canary)
 add_test(NAME simulation/quorum COMMAND quorum_simulation --seeds ${seeds} ${FEW_SEEDS})
+# A replica was silent when a tombstone was dropped, and kept it until the next routine sweep.
+quorate_seed_test(quorum silent_at_drop 188)
 add_test(NAME simulation/quorum/twice
          COMMAND quorum_simulation --seeds ${again} --from 50000 --twice --allow-zero)
 add_test(NAME simulation/quorum/scripts

@@ -102,6 +102,9 @@ void World::send(uint32_t proxy, quorum::RequestId id, cluster::BackendSerial se
   Proxy& from = proxies_[proxy];
   const uint32_t backend = cluster::number(serial) - 1;
   Connection& connection = from.connections[backend];
+  const auto* raise = std::get_if<acceptor::RaiseWatermark>(&request.what);
+  if (raise != nullptr && raise->tombstones.count != 0)
+    dropped_up_to_[request.target.slot][backend] = {raise->term, raise->counter};
   if (!connection.up || !is_expected_process(from, backend)) {
     on_proxy_later(proxy, from.life, now(), [this, id](Proxy& it) {
       it.coordinator->on_request_lost(id, true, now_of(it));
@@ -145,6 +148,7 @@ void World::arrive(const Journey& journey, bool is_late) {
     return again(now() + std::chrono::microseconds(late_us), true);
   }
   if (is_late) ++counts_[Count::kLateExecutions];
+  if (std::holds_alternative<acceptor::ReadMetas>(request->request.what)) watch_sweep(backend);
   std::map<std::string, base::Version> before;
   for (const std::string& key : keys_written_by(request->request)) {
     before[key] = version_at(backend, key);
@@ -228,6 +232,21 @@ void World::check_watermark(uint32_t backend, uint16_t slot) const {
       throw Violation{"the watermark of backend " + std::to_string(backend) + " deletes " +
                       key.name + ", which a majority holds"};
     }
+  }
+}
+
+void World::watch_sweep(uint32_t backend) {
+  for (const auto& [key, stored] : backends_[backend].server.model().metas()) {
+    const auto lists = dropped_up_to_.find(table_->slot_of(key));
+    if (stored.meta.present() || lists == dropped_up_to_.end()) continue;
+    size_t others = 0;
+    bool is_told = false;
+    for (const auto& [receiver, watermark] : lists->second) {
+      if (watermark < stored.meta.version) continue;
+      if (receiver == backend) is_told = true;
+      if (version_at(receiver, key).is_zero()) ++others;
+    }
+    if (!is_told && others >= 2) reach("silent_at_drop");
   }
 }
 

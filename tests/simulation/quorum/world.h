@@ -216,6 +216,9 @@ class World : private kit::EventQueue {
   void check_version(uint32_t backend, std::string_view key);
   /// Checks that the backend has every chosen value up to its GC watermark.
   void check_watermark(uint32_t backend, uint16_t slot) const;
+  /// Notes the case of a sweep that finds a tombstone which only the other replicas were told to
+  /// drop.
+  void watch_sweep(uint32_t backend);
   quorum::Now now_of(const Proxy& proxy) const;
 
   // nemesis.cpp: faults, and the group
@@ -318,6 +321,8 @@ class World : private kit::EventQueue {
   std::map<std::string, std::string> states_;  // by key and version
   // Writes that no pass can wait for: on former replicas, or from connections that were cut.
   std::map<std::pair<uint32_t, std::string>, base::Version> late_writes_;
+  /// By slot and backend: the watermark of the last list of tombstones.
+  std::map<uint16_t, std::map<uint32_t, base::Version>> dropped_up_to_;
 };
 
 }  // namespace quorate::quorum_simulation

@@ -45,32 +45,6 @@ TEST_CASE("quorum: a replica that is down does not stop the others from dropping
   for (uint32_t i = 0; i < 2; ++i) CHECK(scene.backend(i).metas().empty());
 }
 
-TEST_CASE("quorum: a replica that is silent at a drop behind a running sweep is swept again") {
-  Scene scene(1);
-  scene.pass(100ms);
-  scene.cut(0, 2);  // after a missed write, the replica drops only behind a quorum
-  REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
-  scene.flow(0, 2);
-  REQUIRE(scene.call(0, {"set", "{k}j", "y"}) == "ok +OK");
-  scene.pass(800ms);
-  REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
-  scene.hold(0, 2);
-  scene.pass_until_sweeping(0);
-  scene.let_requests(0, 2, 3);  // fences, names and metas: the sweep has passed the key
-  scene.hold(0, 1);
-  scene.pass(400ms);
-  REQUIRE(scene.backend(0).metas().empty());
-  scene.cut(0, 2);
-  scene.flow(0, 1);  // a quorum has dropped the tombstone
-  REQUIRE(scene.is_sweeping(0));
-  scene.flow(0, 2);
-  scene.pass(200ms);
-  REQUIRE(scene.counters(0).sweeps == 2);
-  REQUIRE(scene.backend(2).metas().contains("{k}j"));
-  scene.pass(3s);
-  CHECK(scene.backend(2).metas().empty());
-}
-
 TEST_CASE("quorum: a full replica drops its tombstones, but only behind a quorum") {
   Scene scene(1);
   scene.pass(100ms);
