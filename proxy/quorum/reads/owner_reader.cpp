@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "backends/redis/quorum/command_reply.h"
+#include "consensus/cluster/record_keys.h"
 #include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/byzantine/evidence.h"
 #include "proxy/quorum/executor.h"
@@ -158,9 +159,10 @@ void OwnerReader::judge_for_withdrawal(Operation& operation) {
       operation.set.is_read_quorum(operation.voted(Vote::Kind::kRead))) {
     const Newest newest = newest_of(operation);
     // A blank key gets no tombstone, because refused writes would then fill the servers further.
-    if (!newest.is_disputed && !operation.votes[newest.replica].is_blank) {
-      return reconciler_.reconcile(operation);
-    }
+    // The record keys are few, and whether they are blank depends only on the last purge.
+    const bool may_rewrite =
+        !operation.votes[newest.replica].is_blank || cluster::is_record_key(operation.key->name);
+    if (!newest.is_disputed && may_rewrite) return reconciler_.reconcile(operation);
   }
   // The key can be released, because a quorum will never accept the proposed version. A later read
   // may still find its state and propose that again.

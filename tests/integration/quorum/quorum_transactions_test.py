@@ -466,6 +466,7 @@ class SeveralKeys(QuorumTest, ShardsTest):
         keys = ["a", "b", "l", "m"]
         before = values(one, keys)
         servers = [self.connect(server.address) for server in self.servers]
+        wait_until(lambda: not any(server.ask("KEYS", "*~q:t:*") for server in servers), "the records to be purged", 30)
         # Two servers have room for the locks, but not for the record.
         for server in servers[:2]:
             used = int(server.ask("INFO", "memory").split(b"used_memory:")[1].split()[0])
