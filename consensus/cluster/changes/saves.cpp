@@ -51,10 +51,19 @@ std::vector<const Backend*> successors_of(const ClusterMap& map, const Backend& 
   return others;
 }
 
+/// Returns what a shard's record of the server says, or nullopt. The leader writes that record
+/// before the server gets data, and Backend::persistence a moment later.
+std::optional<bool> is_persistent_by_shard(const ClusterMap& map, const Backend& server) {
+  const Shard* shard = shard_of(map, server);
+  const ManagedServer* known = shard != nullptr ? shard->find_managed(server.serial) : nullptr;
+  return known != nullptr ? std::optional(known->is_persistent) : std::nullopt;
+}
+
 /// Returns true if there are servers, and each is known to keep less on disk than `level` does.
-bool all_persist_less(const std::vector<const Backend*>& servers, Persistence level) {
+bool all_persist_less(const ClusterMap& map, const std::vector<const Backend*>& servers,
+                      Persistence level) {
   return !servers.empty() && std::ranges::all_of(servers, [&](const Backend* one) {
-    return one->persistence != Persistence::kUnknown && one->persistence < level;
+    return persists_less(map, *one, level);
   });
 }
 
@@ -80,6 +89,17 @@ void finish_saves(Saves& saves, uint64_t number) {
 
 }  // namespace
 
+Persistence least_persistence(const ClusterMap& map, const Backend& server) {
+  const bool has_only_shard_record =
+      server.persistence == Persistence::kUnknown && is_persistent_by_shard(map, server) == true;
+  return has_only_shard_record ? Persistence::kSnapshots : server.persistence;
+}
+
+bool persists_less(const ClusterMap& map, const Backend& server, Persistence level) {
+  if (server.persistence != Persistence::kUnknown) return server.persistence < level;
+  return has_files(level) && is_persistent_by_shard(map, server) == false;
+}
+
 RequestSave save_of_pool(const ClusterMap& map, const Pool& pool) {
   RequestSave request{.pool = pool.serial, .least = Persistence::kNone};
   for (const Backend* server : map.backends_in(pool.serial)) {
@@ -93,7 +113,8 @@ RequestSave save_before_none(const ClusterMap& map, const Pool& pool) {
   RequestSave request{.pool = pool.serial, .least = Persistence::kNone};
   for (const Shard& shard : pool.shards) {
     std::vector<const Backend*> servers = servers_of(map, pool, shard);
-    std::erase_if(servers, [](const Backend* one) { return !has_files(one->persistence); });
+    std::erase_if(servers,
+                  [&](const Backend* one) { return !has_files(least_persistence(map, *one)); });
     if (servers.size() < 2) continue;
     // A failover can still make any of them the primary.
     for (const Backend* one : servers) request.servers.push_back(one->serial);
@@ -125,7 +146,7 @@ std::optional<std::string> save_waits_for(const ClusterMap& map, const Pool& poo
 }
 
 SaveGate gate_of_files(const ClusterMap& map, const Backend& server) {
-  if (!has_files(server.persistence) || server.is_faulty()) return {};
+  if (!has_files(least_persistence(map, server)) || server.is_faulty()) return {};
   RequestSave request{.pool = server.pool, .replaced = server.serial};
   for (const Backend* other : successors_of(map, server)) {
     // A replica of a shard has no log for a while after a full resync.
@@ -156,7 +177,7 @@ SaveGate gate_of_move(const ClusterMap& map, const Pool& pool, const SlotRun& ru
     (before.contains(place.backend) ? staying : arriving).push_back(&one->second);
   }
   RequestSave request{.pool = pool.serial};
-  if (!arriving.empty() || all_persist_less(staying, leaving)) request.least = leaving;
+  if (!arriving.empty() || all_persist_less(map, staying, leaving)) request.least = leaving;
   for (const Backend* one : arriving.empty() ? staying : arriving) {
     if (one->saves.skipped_in != pool.epoch) request.servers.push_back(one->serial);
   }
@@ -165,8 +186,8 @@ SaveGate gate_of_move(const ClusterMap& map, const Pool& pool, const SlotRun& ru
 }
 
 bool persists_most(const ClusterMap& map, const Backend& server) {
-  const std::vector<const Backend*> others = successors_of(map, server);
-  return has_files(server.persistence) && all_persist_less(others, server.persistence);
+  const Persistence own = least_persistence(map, server);
+  return has_files(own) && all_persist_less(map, successors_of(map, server), own);
 }
 
 namespace steps {

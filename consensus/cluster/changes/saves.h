@@ -15,6 +15,11 @@
 
 namespace quorate::cluster {
 
+/// Returns what the server is known to keep on disk at least, or kUnknown.
+Persistence least_persistence(const ClusterMap& map, const Backend& server);
+/// Returns true if the server is known to keep less on disk than `level` does.
+bool persists_less(const ClusterMap& map, const Backend& server, Persistence level);
+
 /// Returns the request for each server whose data the pool uses now, unless the server is known to
 /// have no files. Its `servers` may be empty.
 RequestSave save_of_pool(const ClusterMap& map, const Pool& pool);

@@ -457,10 +457,8 @@ class Planner {
       for (const cluster::ShardReplica& replica : shard.replicas) {
         const cluster::Backend& primary = map_.backends.at(shard.primary.backend);
         const cluster::Backend& other = map_.backends.at(replica.server.backend);
-        if (primary.persistence == cluster::Persistence::kUnknown ||
-            !has_files(other.persistence) || other.persistence <= primary.persistence) {
+        if (!cluster::persists_less(map_, primary, cluster::least_persistence(map_, other)))
           continue;
-        }
         const std::string less =
             "the primary " + primary.spec.name + " persists less than " + other.spec.name;
         if (!request_.force) {

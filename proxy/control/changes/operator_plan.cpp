@@ -4,6 +4,7 @@
 #include <variant>
 #include <vector>
 
+#include "consensus/cluster/changes/saves.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/control/changes/consequences.h"
 
@@ -127,7 +128,7 @@ void remove_afterwards(OperatorCommand& command, const OperatorRequest& request,
   OperatorRequest removal{.action = "backend remove",
                           .pool = map.pools.at(backend.pool).spec.name,
                           .name = backend.spec.name};
-  if (accepts_less_persistence(request) && has_files(backend.persistence))
+  if (accepts_less_persistence(request) && has_files(cluster::least_persistence(map, backend)))
     removal.texts["persistence"] = "any";
   // This command has asked for its own save: see save_before_removal().
   if (request.texts.contains("save")) removal.texts["save"] = "requested";

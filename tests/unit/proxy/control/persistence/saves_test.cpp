@@ -292,6 +292,19 @@ TEST_CASE_FIXTURE(SavingPool, "each server that may become the primary saves bef
   CHECK_FALSE(backend("c").saves.is_pending());
 }
 
+TEST_CASE_FIXTURE(SavingPool, "the shard's own record counts until the persistence is noted") {
+  make_shard();
+  for (const char* name : {"a", "b", "c"}) backend(name).persistence = Persistence::kUnknown;
+  cluster::Shard& shard = map.pools.begin()->second.shards.front();
+  shard.find_managed(named(map, "b"))->is_persistent = true;
+  const OperatorRequest to_none{.action = "pool set", .consistency = "none"};
+  CHECK_FALSE(plan_operator_command({.action = "backend remove", .name = "b"}, map, {}).ok());
+  CHECK_FALSE(plan_operator_command(to_none, map, {}).ok());
+  shard.find_managed(named(map, "a"))->is_persistent = true;
+  CHECK(command({.action = "backend remove", .name = "b"}).awaits.saves);
+  CHECK(save_before_none(map, pool()).servers.size() == 2);
+}
+
 TEST_CASE_FIXTURE(SavingPool, "the refusal of a removal names all that --force would override") {
   const OperatorRequest removal{.action = "backend remove", .name = "b"};
   const auto names = [&](const char* words) {
