@@ -17,10 +17,15 @@ inline constexpr const char* kMayHaveNewestData =
 class Election {
  public:
   Election() = default;
-  explicit Election(ShardServers& servers) : began_(servers.tick()), began_at_(servers.now()) {}
+  explicit Election(ShardServers& servers)
+      : began_(servers.tick()),
+        began_at_(servers.now()),
+        given_up_(servers.shard().given_up.size()) {}
 
   /// Only later polls count. Returns 0 if no search runs.
   LogicalTime began() const { return began_; }
+  /// Returns true if an operator has given up a server since then. It may have come back meanwhile.
+  bool is_outdated(const cluster::Shard& shard) const { return shard.given_up.size() > given_up_; }
   /// Returns true while the search waits for servers that are merely slow.
   bool has_time(const ShardServers& servers) const;
   /// Returns false while a server may still show better data than those that have answered.
@@ -41,6 +46,7 @@ class Election {
  private:
   LogicalTime began_ = 0;
   base::Instant began_at_{};
+  size_t given_up_ = 0;
   std::map<cluster::BackendSerial, std::string> refusals_;
 };
 

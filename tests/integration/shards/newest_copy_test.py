@@ -40,10 +40,10 @@ class NewestCopy(FaultsTest, IncidentTest):
         member.start()
         return member, servers
 
-    def recover(self, member):
+    def recover(self, member, *words):
         incident = self.incident(member.proxy, "unavailable:p", "go on with the newest data")
         self.assertIn("loses the writes that only", self.ok(self.follow(incident)))
-        self.ok(member.cli("pool", "recover", "--yes"))
+        self.ok(member.cli("pool", "recover", "--yes", *words))
 
     def test_one_recovery_goes_on_without_a_server_and_protects_it(self):
         member, (primary, replica) = self.fail_power(SNAPSHOTS, 1)
@@ -62,10 +62,11 @@ class NewestCopy(FaultsTest, IncidentTest):
                 member, (primary, older, newer) = self.fail_power(options, 2, copies=3)
                 older.start()
                 newer.start()
+                self.wait_for_refusal(member, primary, "pool recover")
                 wait_until(
                     lambda: "pool recover" not in self.refusal(member, older) + self.refusal(member, newer), "both"
                 )
-                self.recover(member)
+                self.recover(member, "--without", primary.address)
                 self.assertEqual(self.through(member, "GET", "last"), b"write")
                 self.wait_until_replicates(member, older, newer)
                 primary.start()

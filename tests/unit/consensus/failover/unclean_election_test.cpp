@@ -20,7 +20,8 @@ struct PoweredShard : ScriptedShard {
     last_mark = b.mark = a.mark;
   }
 
-  void boot(cluster::BackendSerial backend, uint64_t sequence, uint64_t keys) {
+  void boot(cluster::BackendSerial backend, uint64_t sequence, uint64_t keys,
+            base::Duration then = 3s) {
     const std::string run_id = backend == kA ? "a2" : "b2";
     (backend == kA ? a : b) = {.run_id = run_id,
                                .appends = true,
@@ -29,7 +30,7 @@ struct PoweredShard : ScriptedShard {
                                .sequence = cluster::kFirstSequence + sequence,
                                .replid = "of " + run_id};
     misses.erase(backend);
-    pass(3s);
+    pass(then);
   }
   void give_up(cluster::BackendSerial backend) {
     cluster::Shard next = shard();
@@ -114,6 +115,13 @@ TEST_CASE_FIXTURE(PoweredShard, "a server that was given up keeps newer writes")
   boot(missing, 20, 5);
   CHECK(is_protected(missing));
   CHECK_FALSE(has_got<ReplicaOf>(missing));
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "a server that is back when it is given up still takes part") {
+  boot(kA, 10, 9);
+  boot(kB, 20, 5, 0s);
+  give_up(kB);
+  CHECK(shard().primary.backend == kB);
 }
 
 TEST_CASE_FIXTURE(PoweredShard, "without a sequence number, only a synced log has all writes") {
