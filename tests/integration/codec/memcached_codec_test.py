@@ -147,7 +147,7 @@ class MemcachedCodec(ShardsTest):
         self.proxy, (server,) = self.memcached_pool(1, 1, options, **{**POLICIES, **settings})
         return Connection(self, self.proxy.address()), Connection(self, server.address)
 
-    def compare(self, address, has_same_tokens):
+    def compare(self, address, has_same_tokens, has_replicas=False):
         """Checks that random requests get the replies of a plain server. The CAS tokens are the same
         only if a single server gets the same requests in the same order."""
 
@@ -168,6 +168,8 @@ class MemcachedCodec(ShardsTest):
                         if not one.startswith((b"cas", b"gets", b"gats"))
                         and b"c" not in one.partition(b"\r\n")[0].split()
                     ]
+                if has_replicas:  # a copy holds the right to recache a stale item for one round trip
+                    batch = [one for one in batch if not (one.startswith(b"md ") and one.endswith(b" I\r\n"))]
                 got, expected = without_tokens(ours(*batch)), without_tokens(theirs(*batch))
                 self.assertTrue(got == expected, [[repr(one)[:70] for one in side] for side in (batch, got, expected)])
 
@@ -218,7 +220,7 @@ class MemcachedCodec(ShardsTest):
     def test_replicas_change_no_reply_and_get_only_stored_values(self):
         servers = [self.memcached() for _ in range(2)]
         (member,) = self.found_with_shards([servers], "async", protocol="memcached", **POLICIES)
-        self.compare(member.proxy.address(), False)
+        self.compare(member.proxy.address(), False, has_replicas=True)
         self.assert_no_plaintext(
             *(Connection(self, one) for one in (member.proxy.address(), servers[0].address, servers[1].address))
         )
