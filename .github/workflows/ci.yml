@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [format scripts lint, test, asan compilers, slow, simulation, mutations, tsan fuzz]
+        parts: [format scripts lint, test, asan compilers, slow-a-m, slow-n-z, simulation, mutations, tsan fuzz]
     steps:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends git make ca-certificates
       - uses: actions/checkout@v4
