@@ -34,7 +34,8 @@ uint64_t offset_in_term(const cluster::Shard& shard, const ServerState& seen) {
 
 uint32_t view_of_data(const cluster::Shard& shard, const ServerState& seen) {
   const bool has_lost_key = seen.view == 0 && seen.keys != 0 && !seen.is_linked;
-  return has_lost_key && seen.run_id == shard.primary.run_id ? shard.view : seen.view;
+  if (has_lost_key && seen.run_id == shard.primary.run_id) return shard.view;
+  return seen.view == 0 && offset_in_term(shard, seen) != 0 ? shard.since : seen.view;
 }
 
 bool has_diverged(const cluster::Shard& shard, cluster::BackendSerial backend) {
@@ -102,11 +103,15 @@ bool DataOrder::has_log(Data data) const {
 bool DataOrder::is_newer(Data one, Data other) const {
   if (mutated(cluster::ShardMutation::kRankByMarkAlone))
     return rank_by_mark(one) > rank_by_mark(other);
-  if (offset_in_term(shard_, one.seen) != 0 && offset_in_term(shard_, other.seen) != 0)
-    return rank_by_offset(one) > rank_by_offset(other);
+  const uint64_t own = offset_in_term(shard_, one.seen);
+  const uint64_t others = offset_in_term(shard_, other.seen);
+  const int order = compare_sequences(one.seen, other.seen);
+  // A primary that has left the stream may have taken further writes.
+  if (own != 0 && others != 0)
+    return own == others && order != 0 ? order > 0 : rank_by_offset(one) > rank_by_offset(other);
   if (are_marks_in_doubt(one, other) || are_marks_in_doubt(other, one))
     return rank_without_marks(one) > rank_without_marks(other);
-  if (const int order = compare_sequences(one.seen, other.seen); order != 0) return order > 0;
+  if (order != 0) return order > 0;
   return rank_by_mark(one) > rank_by_mark(other);
 }
 

@@ -10,7 +10,8 @@
 namespace quorate::failover {
 
 /// Returns the view of the server's data. A primary that was made a replica has the newest data
-/// until its full resync, also if eviction has taken the key.
+/// until its full resync, also if eviction has taken the key. Other data without a mark is at least
+/// as new as the primary term if it shows that term's stream.
 uint32_t view_of_data(const cluster::Shard& shard, const ServerState& seen);
 bool has_diverged(const cluster::Shard& shard, cluster::BackendSerial backend);
 /// Returns true if the server has keys of the present primary term, but has skipped commands.

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "consensus/failover/shard_servers.h"
 
@@ -20,12 +21,15 @@ class Election {
   explicit Election(ShardServers& servers)
       : began_(servers.tick()),
         began_at_(servers.now()),
+        backends_(servers.backends()),
         given_up_(servers.shard().given_up.size()) {}
 
   /// Only later polls count. Returns 0 if no search runs.
   LogicalTime began() const { return began_; }
-  /// Returns true if an operator has given up a server since then. It may have come back meanwhile.
-  bool is_outdated(const cluster::Shard& shard) const { return shard.given_up.size() > given_up_; }
+  /// Returns true if an operator has added or given up a server since then. It may answer now.
+  bool is_outdated(const ShardServers& servers) const {
+    return servers.backends() != backends_ || servers.shard().given_up.size() > given_up_;
+  }
   /// Returns true while the search waits for servers that are merely slow.
   bool has_time(const ShardServers& servers) const;
   /// Returns false while a server may still show better data than those that have answered.
@@ -46,6 +50,7 @@ class Election {
  private:
   LogicalTime began_ = 0;
   base::Instant began_at_{};
+  std::vector<cluster::BackendSerial> backends_;
   size_t given_up_ = 0;
   std::map<cluster::BackendSerial, std::string> refusals_;
 };

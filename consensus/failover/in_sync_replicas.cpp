@@ -163,7 +163,8 @@ bool note_fitness(ShardServers& servers) {
       servers.propose(std::move(next));
       return true;
     }
-    if (backend == shard.primary.backend) continue;
+    // A server that an operator has named replicates until its promotion.
+    if (backend == shard.primary.backend && !shard.primary.run_id.empty()) continue;
     const cluster::ShardReplica* replica = shard.find_replica(backend);
     const bool has_errors = has_apply_errors(&one, *seen) && has_data_of_shard(one, *seen);
     const bool is_promotable = !refusal_for_promotion(*seen);

@@ -38,8 +38,10 @@ Goal goal_of(const ShardServers& servers, const cluster::ManagedServer& one) {
     return Goal::kInService;
   }
   // A server that has restarted gets no checkpoint, for which refusal_for_none() would wait.
-  return servers.pool().spec.is_becoming_none && !one.released.is_set ? Goal::kForgotten
-                                                                      : Goal::kReleased;
+  // Without a primary, its file may be the newest.
+  const bool is_forgotten = servers.pool().spec.is_becoming_none && !one.released.is_set &&
+                            servers.sound_primary() != nullptr;
+  return is_forgotten ? Goal::kForgotten : Goal::kReleased;
 }
 
 cluster::ServerLimits without_writes(cluster::ServerLimits limits) {

@@ -1,6 +1,7 @@
 #include "consensus/failover/mark_judgment.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "consensus/cluster/failover_mutation.h"
@@ -64,10 +65,32 @@ bool is_forgery(const cluster::ClusterMap& map, const cluster::Shard& shard,
   return !has_mac && (mark.layout != 0 || std::max(mark.view, mark.fence) > shard.view);
 }
 
+/// Returns true if no leader can have written the mark of this shard, whichever process has it.
+/// Only a promotion from before cluster version 4 is one view ahead of the map without a MAC.
+bool is_invented(const cluster::ClusterMap& map, const cluster::Shard& shard,
+                 const cluster::DataMark& mark) {
+  return shard.mark_key && shard.is_open() && mark.origin.part == shard.name &&
+         mark.view > uint64_t{shard.view} + 1 && !is_authentic(mark, shard.mark_key) &&
+         !names_newer_generation(map, mark) && !mutated(cluster::ShardMutation::kIgnoreMac);
+}
+
 /// A promotion writes its view as the fence, too. The map has passed that view without that fence.
 bool is_of_abandoned_promotion(const cluster::Shard& shard, const cluster::DataMark& mark) {
   return shard.mark_key && shard.is_open() && !shard.is_recovering() && mark.fence == mark.view &&
          mark.fence > shard.fence && mark.view > shard.since && mark.view <= shard.view;
+}
+
+/// Gives the server the view that its data had before an abandoned promotion.
+void undo_promotion(const cluster::Shard& shard, ServerState& seen) {
+  std::optional<uint32_t> recorded;
+  for (const cluster::Rollback& one : shard.rollbacks) {
+    if (one.from_view >= shard.since && one.from_view < seen.view)
+      recorded = std::max(recorded.value_or(0), one.to_view);
+  }
+  // A replica in sync had what was acknowledged in the view before. Its number may be of an older
+  // view, so it proves nothing.
+  if (!recorded && seen.sequence != 0) seen.partial_sequence = std::exchange(seen.sequence, 0);
+  seen.view = recorded.value_or(seen.view - 1);
 }
 
 }  // namespace
@@ -94,8 +117,10 @@ void judge_mark(const cluster::ClusterMap& map, const cluster::Pool& pool,
   seen.has_known_data = shard.mark_key && is_named &&
                         named->second.state != cluster::BackendState::kRemoved && !is_taken &&
                         has_unchanged_data(shard, backend, seen);
-  seen.is_forged = found && seen.has_known_data && is_forgery(map, shard, backend, seen, is_own) &&
-                   !mutated(kBelieveForgedMark);
+  seen.is_forged =
+      found && !mutated(kBelieveForgedMark) &&
+      (seen.has_known_data ? is_forgery(map, shard, backend, seen, is_own)
+                           : found == expected && !is_taken && is_invented(map, shard, seen.mark));
   const bool is_newer = (is_of_newer_generation(map, seen.settings.claim) ||
                          (!seen.is_forged && names_newer_generation(map, seen.mark))) &&
                         !mutated(kIgnoreGeneration);
@@ -108,8 +133,7 @@ void judge_mark(const cluster::ClusterMap& map, const cluster::Pool& pool,
   const bool is_usable =
       is_own && !seen.is_foreign && !seen.is_forged && !is_absurd_view(seen.mark.view, shard.view);
   seen.view = is_usable ? seen.mark.view : 0;
-  // The primary may have acknowledged writes in the view before an abandoned promotion.
-  if (is_usable && is_of_abandoned_promotion(shard, seen.mark)) --seen.view;
+  if (is_usable && is_of_abandoned_promotion(shard, seen.mark)) undo_promotion(shard, seen);
   // A rollback keeps the numbers of its view comparable after the shard has ceased to count.
   const bool was_counted = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
     return one.to_view == seen.view && one.sequence != 0;

@@ -203,7 +203,7 @@ Promotion::State Promotion::next_state(ShardServers& servers) {
   // A replica may have got further writes between its last poll and the primary's restart.
   const bool needs_new_polls =
       is_lost_ && !was_lost && shard.mark_key && std::ranges::none_of(shard.replicas, is_candidate);
-  if (election_.began() == 0 || needs_new_polls || election_.is_outdated(shard))
+  if (election_.began() == 0 || needs_new_polls || election_.is_outdated(servers))
     election_ = Election(servers);
   if (!shard.is_open()) return State::kOpening;
   if (!is_lost_ || !mutated(cluster::ShardMutation::kRestartedPrimaryStays)) {
@@ -224,9 +224,13 @@ bool Promotion::is_primary_lost(const ShardServers& servers) {
   const cluster::Shard& shard = servers.shard();
   const PollStatus& poll_status = servers.poll_status(shard.primary.backend);
   if (const auto& seen = poll_status.seen) {
-    const bool has_foreign_data = !seen->is_loading && seen->view < shard.since &&
-                                  !shares_history(shard, *seen) &&
-                                  std::ranges::any_of(shard.replicas, is_candidate);
+    // A primary takes a new replication id when its first replica comes, and shows no former one.
+    const bool had_other_stream =
+        shard.mark_key && !shard.replid.empty() && !seen->former_replid.empty();
+    const bool has_left_stream =
+        !shares_history(shard, *seen) &&
+        (had_other_stream || std::ranges::any_of(shard.replicas, is_candidate));
+    const bool has_foreign_data = !seen->is_loading && seen->view < shard.since && has_left_stream;
     is_demoted_ = seen->is_replica || seen->is_foreign || has_foreign_data;
   }
   const bool has_restarted =

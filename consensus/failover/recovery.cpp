@@ -32,8 +32,11 @@ bool has_newer_writes(const Survivor& one, const Survivor& other) {
   const cluster::StreamEnd own = end_of_writes(*one.seen);
   const cluster::StreamEnd others = end_of_writes(*other.seen);
   if (own.replid == others.replid && own.offset != others.offset) return own.offset > others.offset;
-  return std::tuple(one.seen->sequence, one.is_running_copy) >
-         std::tuple(other.seen->sequence, other.is_running_copy);
+  const auto rank = [](const Survivor& survivor) {
+    return std::tuple(std::max(survivor.seen->sequence, survivor.seen->partial_sequence),
+                      survivor.is_running_copy);
+  };
+  return rank(one) > rank(other);
 }
 
 /// Returns no server unless `seen` has the shard's data, and may be promoted.
@@ -53,7 +56,10 @@ Survivor survivor_at(const ShardServers& servers, cluster::BackendSerial backend
   const bool is_forbidden =
       backend != shard.primary.backend &&
       (refusal_for_promotion(seen) || servers.map().backends.at(backend).by_operator);
-  if (!has_data || is_forbidden || (known != nullptr && known->has_diverged)) return {};
+  // The shard has gone on without this data before, perhaps at a server that has lost its mark.
+  const bool is_given_up = view != 0 && view < shard.since && is_protected(shard, backend, seen);
+  if (!has_data || is_forbidden || is_given_up || (known != nullptr && known->has_diverged))
+    return {};
   // A released server may have the last view, and has got no write since.
   const bool has_followed =
       is_same_process && view >= shard.recovery.known_view + (known->released.is_set ? 1 : 0);

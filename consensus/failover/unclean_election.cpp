@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 #include <utility>
+#include <vector>
 
 #include "consensus/base/error.h"
 #include "consensus/cluster/failover_mutation.h"
@@ -21,16 +22,27 @@ bool is_primary_named(const cluster::Shard& shard) {
          mutated(cluster::ShardMutation::kRestartedPrimaryStays);
 }
 
+/// Only its replica-priority can have kept such a replica from its promotion.
+bool is_whole_copy(const ShardServers& servers, cluster::BackendSerial backend,
+                   const ServerState* seen) {
+  const cluster::ShardReplica* replica = servers.shard().find_replica(backend);
+  return seen != nullptr && replica != nullptr && is_candidate(*replica) &&
+         can_become_primary(servers, *replica, *seen);
+}
+
 /// Returns true if the server's data takes part in the comparison.
 bool is_comparable_copy(const ShardServers& servers, cluster::BackendSerial backend,
-                        const ServerState& seen, bool takes_protected) {
+                        const ServerState& seen, bool is_last_resort) {
   const cluster::Shard& shard = servers.shard();
   const cluster::ManagedServer* known = shard.find_managed(backend);
   if (seen.is_foreign || (known == nullptr && seen.view == 0)) return false;
   if (servers.map().backends.at(backend).by_operator || seen.is_cluster) return false;
-  // The choice of one diverged server protects the others, and that server may still fail.
-  if (is_diverged_copy(servers, backend)) return true;
-  if (is_protected(shard, backend, seen)) return takes_protected;
+  // The choice of one server protects the others, and that server may still fail.
+  if (is_diverged_copy(servers, backend) || is_whole_copy(servers, backend, &seen)) return true;
+  // Only the data of earlier primary terms has been given up.
+  if (is_protected(shard, backend, seen))
+    return is_last_resort || authentic_view(shard, seen) >= shard.since;
+  if (is_last_resort && seen.keys == 0) return true;
   // Keys without a mark may be the shard's, unless they are known to come from elsewhere.
   return seen.view != 0 || shares_history(shard, seen) ||
          !(known->released.is_set || seen.run_id == known->server.run_id || seen.is_replica);
@@ -48,17 +60,13 @@ cluster::BackendSerial newest_copy(const ShardServers& servers, const DataOrder&
   const auto is_best = [&](cluster::BackendSerial one) {
     return best == none || order.is_newer({one, *seen(one)}, {best, *seen(best)});
   };
-  // Only its replica-priority can have kept such a replica from its promotion.
-  const bool has_whole_copy = std::ranges::any_of(shard.replicas, [&](const auto& replica) {
-    const ServerState* state = seen(replica.server.backend);
-    return state != nullptr && is_candidate(replica) &&
-           can_become_primary(servers, replica, *state);
-  });
+  const bool has_whole_copy = std::ranges::any_of(
+      servers.backends(), [&](auto one) { return is_whole_copy(servers, one, seen(one)); });
   cluster::BackendSerial forbidden = none;
-  const auto compare = [&](bool takes_protected) {
+  const auto compare = [&](bool is_last_resort) {
     for (const cluster::BackendSerial other : servers.backends()) {
       if (seen(other) == nullptr || (has_whole_copy && has_diverged(shard, other))) continue;
-      if (is_comparable_copy(servers, other, *seen(other), takes_protected) && is_best(other))
+      if (is_comparable_copy(servers, other, *seen(other), is_last_resort) && is_best(other))
         (has_priority(*seen(other)) && !seen(other)->has_sentinel ? best : forbidden) = other;
     }
   };
@@ -117,7 +125,12 @@ bool waits_for_other_copies(const ShardServers& servers, cluster::BackendSerial 
             ": the shard waits until the servers have their own addresses, or are adopted");
     return true;
   }
-  if (best.run_id == shard.primary.run_id) return false;
+  // The process of the primary has each acknowledged write, and the best data is no older.
+  const ServerState* primary = servers.seen(shard.primary.backend, election.began());
+  if (primary != nullptr && primary->run_id == shard.primary.run_id &&
+      (primary == &best || (primary->keys != 0 && shares_history(shard, *primary)))) {
+    return false;
+  }
   bool waits = false;
   for (const cluster::BackendSerial other : servers.backends()) {
     const cluster::Backend& missing = servers.map().backends.at(other);
@@ -150,9 +163,14 @@ void note_rollback(cluster::Shard& shard, const cluster::Rollback& rollback) {
   });
   if (is_known || rollback.to_view > shard.view || mutated(cluster::ShardMutation::kProtectNobody))
     return;
-  if (shard.rollbacks.size() == cluster::kRollbacksKept)
-    shard.rollbacks.erase(shard.rollbacks.begin());
-  shard.rollbacks.push_back(rollback);
+  std::vector<cluster::Rollback>& kept = shard.rollbacks;
+  if (kept.size() == cluster::kRollbacksKept) {
+    // One entry then protects all data of both, and of the views between them.
+    const uint32_t lowest = std::min(kept[0].to_view, kept[1].to_view);
+    kept[1] = {.from_view = kept[1].from_view, .to_view = std::max(lowest, 1U) - 1};
+    kept.erase(kept.begin());
+  }
+  kept.push_back(rollback);
 }
 
 /// Returns the view that the data of `backend` has reached.
@@ -196,7 +214,9 @@ cluster::Shard with_rollback(const ShardServers& servers, const DataOrder& order
   cluster::Shard next = shard;
   for (cluster::ManagedServer& one : next.managed) {
     if (one.server.backend == backend) {
-      // The view of its promotion must not protect the server from that promotion.
+      // The view of its promotion must not protect the server from that promotion. If it is
+      // protected already, it is the last resort, and stays that.
+      if (is_protected(shard, backend, best)) continue;
       one.protected_above = cluster::ManagedServer::kNotProtected;
       one.protected_after = cluster::ManagedServer::kHasAllOfView;
       continue;

@@ -29,7 +29,10 @@ inline constexpr auto kFaultsInBound = std::to_array<FaultInBound>({
     {"ignore_sequence", "eject,power"},
     {"ignore_min_copies", "isolate"},
     {"never_reinstate", "isolate,crash"},
+    {"harmless_before_fence", "async,freeze"},
+    {"rank_by_mark_alone", "eject,power"},
     {"resend_cut_round", "crash"},
+    {"resend_after_rollback", "freeze,restart-empty"},
     {"reply_before_number", "crash"},
 });
 

@@ -23,6 +23,7 @@ class Leader {
   /// What the leader has sent may still arrive.
   void stop() { is_stopped_ = true; }
   void freeze(Instant until) { frozen_until_ = until; }
+  Instant frozen_until() const { return frozen_until_; }
   void cut(const Server& server, Instant until) {
     site_.cut_from_leader_until[&server] = std::max(site_.cut_from_leader_until[&server], until);
     cut_until_[server.number()] = until;

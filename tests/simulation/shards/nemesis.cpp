@@ -99,6 +99,7 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
     case Fault::kForbidPromotion:
       // A promotion that has begun is finished.
       if (!server.is_replica() || site_.primary().process() == 0 ||
+          leaders_.back().frozen_until() > scheduler_.now() ||
           health_[site_.primary().number()].failures != 0 ||
           site_.backend_of(site_.primary())->state != cluster::BackendState::kUp ||
           site_.primary().run_id() != shard_in(site_.map).primary.run_id ||
@@ -132,7 +133,9 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
     case Fault::kReplicaOfNoOne: site_.cases.on_detaching(server); return server.replicate(nullptr);
     case Fault::kReplicaOfStranger:
       // A replica that is detached twice cannot show any more where its data is from.
-      if (!server.is_replica() && &server != &site_.primary()) server.spoil();
+      if (!server.is_replica() &&
+          (&server != &site_.primary() || shard_in(site_.map).has_pending_rollback()))
+        server.spoil();
       site_.review();
       return server.replicate(site_.servers.back());
     default: ASSERT(false);
@@ -270,9 +273,10 @@ void World::kill_failover_target() {
     faults_end_ = std::max(faults_end_, scheduler_.now() + 5s);
     strike_server(Fault::kKill, site_.server_of(site_.map, shard_in(site_.map).failover_target),
                   faults_end_);
-    scheduler_.run_for(4s);
-    if (site_.primary().is_replica())
-      scheduler_.violate("a shard waits for a failover target that is dead");
+    for (Duration left = 4s; site_.primary().is_replica(); left -= 10ms) {
+      if (left <= 0s) return scheduler_.violate("a shard waits for a failover target that is dead");
+      scheduler_.run_for(10ms);
+    }
   }
   site_.commit(cluster::ReadyBackend{serial, cluster::Cause::kOperator});
 }
@@ -416,7 +420,8 @@ void World::recover_by_force(const Map& earlier) {
   // The old map may not know a server's own settings.
   for (const cluster::ManagedServer& one : shard_in(site_.map).managed) {
     const cluster::ManagedServer* known = shard_in(earlier).find_managed(one.server.backend);
-    if (known == nullptr || known->own_diskless_load != one.own_diskless_load)
+    if (known == nullptr || known->own_diskless_load != one.own_diskless_load ||
+        (!one.own_diskless_load.empty() && known->server != one.server))
       may_keep_settings_ = true;
   }
   site_.recover(earlier);

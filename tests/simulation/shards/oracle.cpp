@@ -48,8 +48,9 @@ void Oracle::note_losses(const cluster::Losses& before, const cluster::Losses& a
     const auto known = std::ranges::find(before.records, loss.number, &cluster::Loss::number);
     if (known != before.records.end() && known->findings.is_final()) continue;
     if (known == before.records.end() && loss.cause != cluster::LossCause::kRejoin) {
-      // A server that an operator has chosen may lose its data before it is promoted.
-      const bool is_given = loss.cause == cluster::LossCause::kGivenUp;
+      // A server that an operator has chosen may lose its data before it is promoted. So may the
+      // first primary of a shard that a recovery opens again.
+      const bool is_given = loss.cause == cluster::LossCause::kGivenUp || loss.shard.empty();
       admitted_ |= is_given ? written_ : written_ & ~primary.elements();
     }
     admitted_ |= written_at_[loss.former.run_id];

@@ -149,7 +149,10 @@ void PathRun::strike(const Placement& placement) {
     case FaultKind::kFreeze: world_.strike_server(Fault::kFreeze, server, until); break;
     case FaultKind::kCutLink: world_.strike_server(Fault::kCutLink, server, until); break;
     case FaultKind::kBreakLink: world_.strike_server(Fault::kBreakLink, server, until); break;
-    case FaultKind::kDetach: world_.strike_server(Fault::kReplicaOfNoOne, server, until); break;
+    case FaultKind::kDetach:
+      may_drop_detached_ |= site_.primary().process() != 0 || !shard_in(site_.map).eligible.empty();
+      world_.strike_server(Fault::kReplicaOfNoOne, server, until);
+      break;
     case FaultKind::kCutLeader: world_.strike_leader(Fault::kCutLeader, server, until); break;
     case FaultKind::kPower: fail_power(server, until); break;
     case FaultKind::kIsolate:
@@ -158,7 +161,10 @@ void PathRun::strike(const Placement& placement) {
       }
       break;
     case FaultKind::kEject: world_.strike_server(Fault::kEjectPrimary, server, until); break;
-    case FaultKind::kEvict: world_.strike_server(Fault::kEvictView, server, until); break;
+    case FaultKind::kEvict:
+      durable_.reset();  // only its mark shows that a restarted server has the newest file
+      world_.strike_server(Fault::kEvictView, server, until);
+      break;
     case FaultKind::kDrain: world_.drain(server, until, false); break;
     case FaultKind::kKillLeader: world_.strike_leader(Fault::kKillLeader, server, until); break;
     case FaultKind::kDepose:
@@ -169,7 +175,7 @@ void PathRun::strike(const Placement& placement) {
     case FaultKind::kLoseLink: proxy.lose_link(); break;
     case FaultKind::kLoseFeeds: proxy.lose_feeds(); break;
     case FaultKind::kDelay: proxy.delay_requests(until); break;
-    case FaultKind::kAsync:
+    case FaultKind::kAsync: durable_.reset(); [[fallthrough]];  // that mode waits for no file
     case FaultKind::kNone:
       world_.define_pool(placement.kind() == FaultKind::kNone ? Consistency::kNone
                                                               : Consistency::kAsync);
@@ -193,8 +199,9 @@ void PathRun::fail_power(Server& newest, Instant until) {
   newest.save();
   if (shard.is_open() && !shard.is_fencing && site_.mode() == Consistency::kAll &&
       site_.oracle.has_guarantee() && shard.is_in_sync_set(site_.backend_of(newest)->serial) &&
-      std::ranges::all_of(site_.servers,
-                          [](const Server* one) { return one->uncounted_view() == 0; })) {
+      !newest.has_log_without_mark() && std::ranges::all_of(site_.servers, [](const Server* one) {
+        return one->uncounted_view() == 0;
+      })) {
     durable_ =
         site_.counted_in_file(newest) & site_.primary().elements() & site_.oracle.acknowledged();
   }
@@ -229,8 +236,13 @@ void PathRun::check_service_without(const Server& dead) {
   const Instant now = scheduler_.now();
   const bool is_only_fault =
       std::ranges::count_if(ends_, [&](Instant end) { return end > now - 1s; }) == 1;
-  if (is_only_fault && shard_in(site_.map).is_open() && site_.mode() == Consistency::kAll &&
-      site_.oracle.has_guarantee() && !has_primary()) {
+  // An eligible replica that an operator has detached may have writes of its own.
+  const bool is_detached =
+      may_drop_detached_ && std::ranges::any_of(shard_in(site_.map).eligible, [&](const auto& one) {
+        return site_.server_of(site_.map, one.backend).poll().replid != shard_in(site_.map).replid;
+      });
+  if (is_only_fault && !is_detached && shard_in(site_.map).is_open() &&
+      site_.mode() == Consistency::kAll && site_.oracle.has_guarantee() && !has_primary()) {
     scheduler_.say("only server %zu is away", dead.number());
     scheduler_.violate("a shard waits for a dead server, although another one has all writes");
   }

@@ -64,7 +64,8 @@ class PathRun {
   size_t turn_ = 0;
   raft::Index used_at_ = 0;  // the last map at which the clients have sent commands
   bool was_healthy_ = false;
-  Elements durable_;  // what the first primary after a power failure must have
+  bool may_drop_detached_ = false;  // no replica is dropped while its primary is dead
+  Elements durable_;                // what the first primary after a power failure must have
 
   /// What a leader's last poll has found at a server.
   struct Polled {

@@ -22,15 +22,25 @@ void World::fail_power() {
   }
   const cluster::Shard& shard = shard_in(site_.map);
   const bool may_wait_for_priority = std::ranges::count(site_.servers, 0U, &Server::priority) != 0;
-  if (!is_alone || may_wait_for_priority || site_.mode() != cluster::Consistency::kAll ||
-      !shard.is_open() || pool_in(site_.map).spec.is_becoming_none || shard.is_fencing ||
+  // After a restart a forged mark may look foreign, and a saved REPLICAOF replaces the data.
+  const bool may_look_foreign = std::ranges::any_of(site_.servers, [this](const Server* one) {
+    return one->stored_mark().is_forged || one->saved_mark().is_forged ||
+           one->starts_as_replica_of_stranger() ||
+           (one->saved_view() == 0 && one->saved_elements()[kForeignKeys] &&
+            one != site_.servers.back());
+  });
+  if (!is_alone || may_wait_for_priority || may_look_foreign ||
+      site_.mode() != cluster::Consistency::kAll || !shard.is_open() ||
+      pool_in(site_.map).spec.is_becoming_none || shard.is_fencing ||
       !site_.oracle.has_guarantee()) {
     // Only the oracle judges these.
     for (Server* server : cut_power())
       start_at(*server, scheduler_.now() + scheduler_.between(1ms, kLongestBoot), true);
     return;
   }
-  const bool was_healthy = flaw() == nullptr;
+  // Logs without a sequence number cannot be compared, so they are protected.
+  const bool was_healthy =
+      flaw() == nullptr && (shard.sequence_since != 0 || !site_.primary().appends());
   // An earlier power failure may have taken acknowledged writes, and a file may still have those.
   const Elements served = site_.primary().elements() & site_.oracle.acknowledged();
   std::vector<Server*> in_sync;
@@ -54,13 +64,15 @@ void World::fail_power() {
     is_protected.push_back(server->saved_elements().any() &&
                            server->saved_view() <= shard_in(site_.map).recovery.last_view);
   }
-  // Nothing orders the append-only files of a view in which the sequence number was lost.
+  // Nothing orders the append-only files of a view in which the sequence number or the mark was
+  // lost.
   uint32_t newest_view = 0;
   for (const Server* server : in_sync) {
     if (server != late) newest_view = std::max(newest_view, server->saved_view());
   }
   const auto is_uncounted = [&](const Server* one) {
-    return one->uncounted_view() != 0 && one->uncounted_view() >= newest_view;
+    return (one->uncounted_view() != 0 && one->uncounted_view() >= newest_view) ||
+           (std::ranges::count(in_sync, one) != 0 && one->has_log_without_mark());
   };
   const bool has_order = std::ranges::none_of(site_.servers, is_uncounted);
   for (size_t i = 0; i < server_count_; ++i) {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "consensus/failover/admission.h"
 #include "proxy/relay/shards/suspect_requests.h"
 
 namespace quorate::shard_simulation {
@@ -320,27 +319,9 @@ void Proxy::send(std::optional<size_t> element, Instant began, const Elements& b
     Server& server = link->server;
     if (!link->is_open()) return;
     if (harm) return harm(server);
-    // A known limit: a server without a mark cannot keep out a proxy that knows only `none`. Only
-    // at the primary does the leader end such a connection.
-    const bool is_unfenced = !server.mark() || &server != &site_.primary();
-    if (element && link->began_without_copies && link->began_without_mark && is_unfenced &&
-        site_.mode() != cluster::Consistency::kNone &&
-        !shard_in(site_.map).primary.run_id.empty()) {
+    if (element && link->began_without_copies &&
+        site_.cannot_fence(server, link->began_without_mark))
       site_.oracle.excuse(*element);
-    }
-    // A known limit: a former primary that has restarted from an old file has no fence. If it is
-    // removed or protected, the leader does not make it refuse writes either.
-    if (element && link->began_without_copies && &server != &site_.primary()) {
-      const cluster::Shard& shard = shard_in(site_.map);
-      const cluster::BackendSerial former = shard_in(plan_).primary.backend;
-      const cluster::ManagedServer* known = shard.find_managed(former);
-      failover::ServerState seen = server.poll();
-      seen.view = seen.mark.view;
-      if (known == nullptr || (known->server.run_id != server.run_id() &&
-                               failover::is_protected(shard, former, seen))) {
-        site_.oracle.excuse(*element);
-      }
-    }
     const bool is_done = element ? server.add(*element) : !server.is_loading();
     replies_.send(
         [this, link, number, reply = is_done ? std::optional(server.elements()) : std::nullopt] {

@@ -194,7 +194,8 @@ std::string Server::carry_out(const failover::ServerCommand& command, Server* na
   const auto* set = std::get_if<failover::SetLimits>(&command.action);
   ServerLimits showing = config_.limits;
   showing.serves_stale = true;
-  if (is_neighbour() && (set == nullptr || set->limits != showing || command.claim))
+  if (has_started_as_neighbour_ && is_neighbour() &&
+      (set == nullptr || set->limits != showing || command.claim))
     scheduler_.violate("a server of another shard has got a command");
   if (const auto* kill = std::get_if<failover::KillClients>(&command.action)) {
     // This planted fault matters only at a server that keeps the connections of a former term.
@@ -354,7 +355,7 @@ void Server::connect_to_source() {
   const bool is_related =
       data_.replid == source.data_.replid ||
       (data_.replid == source.former_history_ && data_.offset <= source.former_end_);
-  if (is_related && data_.offset >= kFirstOffset && data_.offset <= source.data_.offset &&
+  if (is_related && data_.offset > 1 && data_.offset <= source.data_.offset &&
       source.data_.offset - data_.offset <= source.backlog_.size()) {
     scheduler_.count(kPartialResyncs);
     if (data_.replid != source.data_.replid) {
@@ -367,6 +368,7 @@ void Server::connect_to_source() {
   }
   if (!source.is_replica() && !std::exchange(source.has_backlog_, true)) {
     source.data_.replid = new_history(scheduler_);
+    source.former_history_ = 0;
   }
   link_ = Link::kSyncing;
   snapshot_ = source.data_;
@@ -377,6 +379,7 @@ void Server::replace_data(const Data& data) {
   // Redis breaks a WATCH only for a key that it deletes, and not for one that it loads.
   if (view() != 0) ++touches_;
   data_ = data;
+  written_view_ = 0;
   disk_.on_write(data_);
   backlog_.clear();
 }
@@ -486,22 +489,23 @@ void Server::start(bool with_file) {
   replace_data(disk_.after_kill());
   disk_.sync();
   // An append-only file does not keep the place in the stream.
-  const bool knows_place = data_.offset >= kFirstOffset && !appends();
+  const bool knows_place = data_.offset > 1 && !appends();
   if (!knows_place) {
     data_.replid = new_history(scheduler_);
     data_.offset = kFirstOffset;
   }
   config_ = saved_config_;
+  if (!knows_place && is_replica()) data_.offset = 1;
   former_history_ = 0;
   if (knows_place && !is_replica()) {
     former_history_ = std::exchange(data_.replid, new_history(scheduler_));
     former_end_ = data_.offset;
   }
   has_backlog_ = knows_place;
-  written_view_ = 0;
   release_ = installed_;
   apply_errors_ = writes_ = rewrites_ = 0;
   has_started_with_forgery_ = data_.mark.is_forged;
+  has_started_as_neighbour_ = is_neighbour();
   is_spoiled_ = false;
   break_link();
 }

@@ -93,6 +93,10 @@ class Server {
   uint64_t sequence() const { return data_.sequence; }
   /// Returns the last view in which the append-only file has got a write without a usable number.
   uint32_t uncounted_view() const { return uncounted_view_; }
+  const Mark& saved_mark() const { return file().mark; }
+  bool has_log_without_mark() const {
+    return appends() && saved_view() == 0 && saved_elements().any();
+  }
   uint32_t saved_view() const { return file().mark.view; }
   uint64_t saved_sequence() const { return file().sequence; }
   uint32_t view() const { return data_.mark.view; }
@@ -100,6 +104,9 @@ class Server {
   const Mark& stored_mark() const { return data_.mark; }
   /// Returns true if the process has found a forged mark in its file.
   bool has_started_with_forgery() const { return has_started_with_forgery_; }
+  bool starts_as_replica_of_stranger() const { return saved_config_.source == all_.back(); }
+  void forget_written_view() { written_view_ = 0; }
+  bool has_started_as_neighbour() const { return has_started_as_neighbour_; }
   uint64_t full_resyncs() const { return full_resyncs_; }
   const std::string& diskless_load() const { return config_.diskless_load; }
   /// Returns true if a full resync empties the server before the snapshot has arrived.
@@ -115,6 +122,8 @@ class Server {
   bool refuses_writes() const { return config_.limits.min_replicas == kNoWrites; }
   bool denies_client_list() const { return scheduler_.now() < denies_list_until_; }
   bool is_loading() const { return link_ == Link::kLoading; }
+  /// Returns true from the flush of a full resync until a snapshot is loaded.
+  bool is_emptied() const { return data_.offset == 1; }
   /// Returns true if an operator's REPLICAOF has replaced the data, and the group has not yet.
   bool is_spoiled() const { return is_spoiled_; }
   /// Returns true if the data lacks a command of its replication stream.
@@ -122,6 +131,8 @@ class Server {
   bool has_password_from_file() const { return config_.accepted == saved_config_.accepted; }
   /// Returns true if the server would log in at a source after a restart.
   bool has_saved_password() const { return saved_config_.source && saved_config_.password; }
+  const cluster::Nonce& password() const { return config_.password; }
+  const cluster::Nonce& saved_password() const { return saved_config_.password; }
   const cluster::ServerLimits& limits() const { return config_.limits; }
   /// Changes whenever a WATCH of the view breaks.
   uint64_t touches() const { return touches_; }
@@ -274,6 +285,7 @@ class Server {
   uint32_t uncounted_view_ = 0;
   bool is_spoiled_ = false;
   bool has_started_with_forgery_ = false;
+  bool has_started_as_neighbour_ = false;  // else it is the shard's own, with copied data
   uint64_t full_resyncs_ = 0;
   uint64_t writes_ = 0;
   uint64_t rewrites_ = 0;

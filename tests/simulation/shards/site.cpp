@@ -114,7 +114,8 @@ void Site::check_replicas(const Map& next) {
     if (!server->has_saved_password()) {
       forgotten_files_.erase(server);
     } else if (backend == nullptr || shard_in(map).find_managed(backend->serial) == nullptr ||
-               shard_in(map).is_recovering() ||
+               shard_in(map).is_recovering() || !server->poll().settings.is_ours ||
+               std::ranges::count(lost_passwords_, server->saved_password()) != 0 ||
                std::ranges::count(shard_in(map).eligible, backend->serial,
                                   &cluster::ShardServer::backend) != 0) {
       forgotten_files_.insert(server);
@@ -143,7 +144,15 @@ void Site::check_empty_start(const cluster::Shard& next) {
       continue;
     }
     const Server& server = server_of(map, serial);
-    if (server.process() == 0 && server.appends() && server.saved_elements()[kOriginalKeys]) {
+    // The shard has gone on without such a file before.
+    const uint32_t view = server.saved_view();
+    const bool is_given_up_file =
+        (view != 0 && view <= shard.recovery.last_view && !shard.is_recovering()) ||
+        std::ranges::any_of(shard.rollbacks, [&](const auto& one) {
+          return view > one.to_view && view <= one.from_view;
+        });
+    if (server.process() == 0 && server.appends() && server.saved_elements()[kOriginalKeys] &&
+        !is_given_up_file) {
       scheduler.violate("the shard begins empty, although a stopped server has its data in a file");
     }
   }
@@ -155,12 +164,19 @@ void Site::recover(const Map& earlier) {
                                 .raise_configurations_by = 1'000};
   if (!cluster::apply(*next, map->index + 1, change)) scheduler.violate("the recovery was refused");
   scheduler.count(kRecoveries);
+  for (const Server* server : servers) lost_passwords_.push_back(server->password());
+  oracle.note_losses(pool_in(earlier).losses, pool_in(next).losses, primary());
+  if (!shard_in(next).is_open()) {  // the views may begin again
+    acknowledged_.clear();
+    std::ranges::for_each(servers, &Server::forget_written_view);
+  }
   if (!shard_in(map).is_recovering()) lost_ = map;
   announce(std::move(next));
 }
 
 void Site::announce(Map next) {
   map = std::move(next);
+  primaries_.insert(shard_in(map).primary.run_id);
   if (scheduler.is_verbose()) {
     scheduler.say("MAP %u: %s", shard_in(map).index, text_of(map).c_str());
     std::string text;
@@ -207,6 +223,17 @@ void Site::note_position(size_t element, cluster::WritePosition position,
   }
 }
 
+bool Site::cannot_fence(const Server& server, bool was_unmarked) {
+  if (mode() == cluster::Consistency::kNone) return false;
+  const cluster::Backend* backend = backend_of(server);
+  const bool is_primary = &server == &primary();
+  if (is_primary && shard_in(map).primary.run_id.empty()) return false;
+  // Only at the primary does the leader end a connection that began without a mark.
+  if (was_unmarked && (!server.mark() || !is_primary)) return true;
+  return !primaries_.contains(server.run_id()) || backend == nullptr ||
+         (!is_primary && shard_in(map).find_managed(backend->serial) == nullptr);
+}
+
 bool Site::is_known_as_diverged(const Server& server) const {
   const cluster::Backend* backend = backend_of(server);
   if (backend == nullptr) return false;
@@ -234,11 +261,10 @@ void Site::check_positions(const Server& server, const cluster::Shard& shard) {
     return;
   }
   // The view of a promotion that was never committed says nothing about the data.
-  const uint32_t view =
-      mark.fence == mark.view && mark.fence > shard.fence ? mark.view - 1 : mark.view;
+  if (mark.fence == mark.view && mark.fence > shard.fence) return;
   for (const Acknowledged& write : acknowledged_) {
     if (write.since == shard.since && !server.elements()[write.element] &&
-        write.position <= cluster::WritePosition{view, server.sequence()}) {
+        write.position <= cluster::WritePosition{mark.view, server.sequence()}) {
       scheduler.violate("the sequence number of a copy promises a write that the copy lacks");
     }
   }
@@ -261,6 +287,10 @@ void Site::check_copies(const Map& plan, size_t element) {
     scheduler.violate("a write is acknowledged with fewer copies than min_copies");
 }
 
+bool Site::has_answered_leader(const Server& server, Duration time) {
+  return std::max(server.reads_at(), cut_from_leader_until[&server]) + time <= scheduler.now();
+}
+
 bool Site::can_recover_from(cluster::BackendSerial backend) {
   const cluster::Shard& shard = shard_in(map);
   const auto found = map->backends.find(backend);
@@ -270,8 +300,7 @@ bool Site::can_recover_from(cluster::BackendSerial backend) {
     return false;
   }
   const Server& server = server_of(map, backend);
-  const Instant silent_until = std::max(server.reads_at(), cut_from_leader_until[&server]);
-  if (silent_until + kUntilNextPoll > scheduler.now()) return false;
+  if (!has_answered_leader(server, kUntilNextPoll)) return false;
   return backend == shard.primary.backend || (!found->second.by_operator && server.priority() != 0);
 }
 
@@ -287,9 +316,10 @@ void Site::review() {
   }
   const auto is_whole = [&](const cluster::ShardServer& named) {
     const Server& server = server_of(truth, named.backend);
-    if (truth != map && !can_recover_from(named.backend)) return false;
+    if (truth != map && (shard_in(map).primary.run_id.empty() || !can_recover_from(named.backend)))
+      return false;
     return server.process() != 0 && !server.is_spoiled() && !server.is_neighbour() &&
-           (!server.has_diverged() || named == shard.primary) &&
+           !server.is_emptied() && (!server.has_diverged() || named == shard.primary) &&
            (server.run_id() == named.run_id || (!shard.is_open() && server.process() == 1));
   };
   const bool has_copy =

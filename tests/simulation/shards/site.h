@@ -58,7 +58,12 @@ class Site {
   void recover(const Map& earlier);
   /// Tells the oracle whether a server is left that must have all writes.
   void review();
+  /// A known limit: a proxy that knows only `none` accepts a server that has no mark, has restarted
+  /// from an old file, or was removed. `was_unmarked` tells of the start of its connection.
+  bool cannot_fence(const Server& server, bool was_unmarked);
   bool is_known_as_diverged(const Server& server) const;
+  /// Returns true if the server was neither frozen nor cut off from the leader in the last `time`.
+  bool has_answered_leader(const Server& server, Duration time);
   /// Returns the writes in the server's file, without those whose ack round it lacks.
   Elements counted_in_file(const Server& server) const;
   /// A script has changed the mark.
@@ -101,10 +106,12 @@ class Site {
   };
 
   std::deque<Server> storage_;
-  uint32_t forged_in_ = 0;  // the view of the last forgery
+  std::set<std::string> primaries_;  // the processes that a map has named
+  uint32_t forged_in_ = 0;           // the view of the last forgery
   // These servers have saved a password, and have left the shard or were needed before their join
   // ended.
   std::set<const Server*> forgotten_files_;
+  std::vector<cluster::Nonce> lost_passwords_;  // a recovered map does not know who has got these
   std::vector<Acknowledged> acknowledged_;
   std::map<size_t, cluster::WritePosition> before_writes_;  // by element; of the first attempt
   Map lost_;                                                // the last map before a forced recovery

@@ -129,14 +129,9 @@ bool TamperingClient::is_known_as_diverged(const cluster::Shard& shard,
 void TamperingClient::on_commit() {
   const Map before = std::exchange(last_map_, site_.map);
   const cluster::Shard& shard = shard_in(site_.map);
-  is_forgery_unknowable_ =
-      is_forgery_unknowable_ ||
-      std::ranges::any_of(servers_in_shard(site_), [this](const Server* one) {
-        return one->has_started_with_forgery() ||
-               (one->stored_mark().is_forged && site_.backend_of(*one) == nullptr);
-      });
-  if (shard.view >= kForgedView && !is_forgery_unknowable_)
-    scheduler_.violate("a forged view has reached the map");
+  if (!shard_in(before).primary.run_id.empty() && shard.primary.run_id.empty())
+    named_since_ = shard.since;
+  if (shard.view >= kForgedView) scheduler_.violate("a forged view has reached the map");
   if (shard.since > shard_in(before).since && site_.map->generation == before->generation &&
       !shard_in(before).is_recovering() &&
       has_shard_replicas(pool_in(site_.map).spec.consistency)) {
@@ -147,8 +142,8 @@ void TamperingClient::on_commit() {
 void TamperingClient::check_promotion(const cluster::Shard& before) {
   const Server& primary = site_.primary();
   const std::vector<cluster::Loss>& losses = pool_in(site_.map).losses.records;
-  // If an operator has named the server, that change has made the record.
-  const uint32_t view = before.primary.run_id.empty() ? before.since : shard_in(site_.map).since;
+  // If an operator has named the server, the first such change has made the record.
+  const uint32_t view = before.primary.run_id.empty() ? named_since_ : shard_in(site_.map).since;
   if (is_known_as_diverged(before, primary) &&
       (losses.empty() || losses.back().view < view ||
        losses.back().findings.stage == cluster::LossStage::kHarmless)) {
@@ -162,10 +157,15 @@ void TamperingClient::check_promotion(const cluster::Shard& before) {
   const bool is_from_snapshot = before.primary.backend == shard_in(site_.map).primary.backend &&
                                 before.primary.run_id != primary.run_id() &&
                                 chosen.former_replid == before.replid;
+  // An in-sync replica has all acknowledged writes, and so takes the place of a diverged one.
+  const auto takes_part = [&](const Server& one) {
+    return before.copies_in_sync() == 1 && site_.has_answered_leader(one, 1s) &&
+           site_.backend_of(one)->state != cluster::BackendState::kJoining;
+  };
   for (const Server* server : servers_in_shard(site_)) {
     const failover::ServerState other = server->poll();
-    if (is_from_snapshot && is_known_as_diverged(before, *server) && other.keys != 0 &&
-        other.replid == before.replid && other.offset > chosen.former_end) {
+    if (is_from_snapshot && is_known_as_diverged(before, *server) && takes_part(*server) &&
+        other.keys != 0 && other.replid == before.replid && other.offset > chosen.former_end) {
       scheduler_.violate("an older snapshot was preferred to a replica that has skipped a command");
     }
     if (primary.elements().any()) continue;

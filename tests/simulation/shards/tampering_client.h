@@ -44,8 +44,8 @@ class TamperingClient {
   Site& site_;
   Scheduler& scheduler_;
   Map last_map_;
+  uint32_t named_since_ = 0;      // the view from which the map has named no process of the primary
   std::vector<Mark> true_marks_;  // that the client has read
-  bool is_forgery_unknowable_ = false;
 };
 
 }  // namespace quorate::shard_simulation

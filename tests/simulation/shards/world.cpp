@@ -283,10 +283,17 @@ void World::act_on_join_refusals(bool may_empty) {
       return adopt_servers();
     if (says("replica-priority")) server.set_priority(100);
     if (says("delete its key") && server.stored_mark().is_forged &&
-        (server.has_started_with_forgery() ||
+        (server.has_started_with_forgery() || shard_in(site_.map).has_pending_rollback() ||
+         shard_in(site_.map).primary.run_id.empty() ||
          !shard_in(site_.map).is_in_sync_set(backend->serial))) {
       server.replicate(nullptr);
       server.evict_view();
+    }
+    // The shard's own server has copied a neighbour. An empty server takes its place.
+    if (says("use another server") && server.is_neighbour() && !server.has_started_as_neighbour() &&
+        !server.is_replica()) {
+      server.allow_writes();
+      server.flush_all();
     }
     if (says("replica of") && says("send it REPLICAOF NO ONE")) server.replicate(nullptr);
     if (&server == &site_.primary() || shard_in(site_.map).find_replica(backend->serial)) continue;
@@ -305,7 +312,8 @@ void World::act_on_join_refusals(bool may_empty) {
       if (i == 1) site_.oracle.protect(nullptr);
       // The status has reported these writes of a cut-off proxy, and the server has kept them.
       if (says("outside its shard")) site_.oracle.note_given_up(server);
-      if (says("min-replicas-to-write") && !shard_in(site_.map).find_managed(backend->serial))
+      if ((says("min-replicas-to-write") || says("its primary has none")) &&
+          !shard_in(site_.map).find_managed(backend->serial))
         server.allow_writes();
       server.flush_all();
     }
@@ -369,9 +377,11 @@ const char* World::flaw_of(const Server& server) {
       if (server.view() == one.to_view) return server.appends() && seen.keys > one.keys;
       return server.view() > one.to_view && server.view() <= one.from_view;
     };
-    const bool is_protected = shard_in(site_.map).find_managed(backend->serial)->protected_above !=
-                                  cluster::ManagedServer::kNotProtected ||
-                              std::ranges::any_of(shard_in(site_.map).rollbacks, covers);
+    const bool is_protected =
+        shard_in(site_.map).find_managed(backend->serial)->protected_above !=
+            cluster::ManagedServer::kNotProtected ||
+        (server.view() != 0 && server.view() <= shard_in(site_.map).recovery.last_view) ||
+        std::ranges::any_of(shard_in(site_.map).rollbacks, covers);
     return is_protected && !seen.settings.is_ours ? nullptr : "a server is not released";
   }
   if (&server == &site_.primary()) {

@@ -61,6 +61,28 @@ TEST_CASE_FIXTURE(RecoveredShard,
   CHECK(shard().is_recovering());
 }
 
+TEST_CASE_FIXTURE(RecoveredShard, "data that the shard has given up does not win by its mark") {
+  shard().replicas.clear();
+  shard().find_managed(kB)->protected_above = 0;
+  b = {.run_id = "b", .keys = 3, .mark = signed_mark(shard().since - 1, 0, 1), .replid = "of b"};
+  a = {.run_id = "a2", .keys = 9, .replid = "of a2"};
+  recover();
+  CHECK(shard().primary == cluster::ShardServer{kA, "a2"});
+}
+
+TEST_CASE_FIXTURE(RecoveredShard, "a running copy without a mark beats an older file") {
+  shard().sequence_since = shard().view;
+  a = {.run_id = "a2",
+       .keys = 9,
+       .mark = a.mark,
+       .sequence = cluster::kFirstSequence,
+       .replid = "of a2"};
+  b.mark = {};
+  b.sequence = cluster::kFirstSequence + 1;
+  recover();
+  CHECK(shard().primary.backend == kB);
+}
+
 TEST_CASE_FIXTURE(RecoveredShard, "a chosen server is not promoted with other data") {
   lose_primary();
   refusals[kB] = Detach{};

@@ -156,6 +156,153 @@ TEST_CASE_FIXTURE(PoweredShard, "a recovery takes a protected copy if no other o
   CHECK(shard().primary.backend == kB);
 }
 
+TEST_CASE_FIXTURE(PoweredShard, "a recovery takes its last resort, although that has no mark") {
+  shard().replicas.clear();
+  cluster::ManagedServer& known = *shard().find_managed(kB);
+  last_mark = {};
+  SUBCASE("a protected server that was released") {
+    known.protected_above = 0;
+    known.released.is_set = true;
+    boot(kB, 0, 5);
+  }
+  SUBCASE("an empty server that starts as a replica") {
+    boot(kB, 0, 0, 0s);
+    b.is_replica = true;
+    pass(3s);
+  }
+  give_up(kA);
+  CHECK(shard().primary == cluster::ShardServer{kB, "b2"});
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "a copy stays protected after many further rollbacks") {
+  const cluster::DataMark lost = last_mark;
+  last_mark = {};
+  boot(kA, 0, 0);
+  give_up(kB);
+  for (size_t i = 0; i < cluster::kRollbacksKept; ++i) {
+    a.run_id += "+";
+    pass(1s);
+    REQUIRE(shard().primary.run_id == a.run_id);
+  }
+  const cluster::Rollback& oldest = shard().rollbacks.front();
+  CHECK((oldest.to_view < lost.view && lost.view <= oldest.from_view));
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "a view without a MAC does not count after a restart") {
+  boot(kB, 10, 9);
+  last_mark.view = 1'000'000;
+  boot(kA, 20, 5);
+  CHECK(shard().primary.run_id != "a");
+  CHECK(shard().view < 100);
+}
+
+TEST_CASE_FIXTURE(PoweredShard,
+                  "it is a loss if a lone primary gets other data between two polls") {
+  misses.erase(kA);
+  pass(1s);
+  REQUIRE(shard().replicas.empty());
+  a.mark = {};
+  a.former_replid = "of a stranger";
+  a.replid = "of a again";
+  pass(1s);
+  CHECK(pool().losses.records.size() == 1);
+}
+
+TEST_CASE_FIXTURE(ScriptedShard, "an upgrade does not demote a primary whose stream is unknown") {
+  open();
+  shard().replid.clear();
+  a.former_replid = "of its former primary";
+  a.settings.is_ours = true;
+  misses[kB] = Miss::kRefused;
+  map.cluster_version = 4;
+  pass(2s);
+  CHECK(shard().since == 5);
+  CHECK(pool().losses.records.empty());
+}
+
+TEST_CASE_FIXTURE(PoweredShard,
+                  "a snapshot without a mark beats those of an earlier primary term") {
+  last_mark = with_mac({shard().since - 1, 0, last_mark.origin}, map.generation, shard().mark_key);
+  boot(kB, 0, 9);
+  a = {.run_id = "a2",
+       .keys = 5,
+       .replid = "of a2",
+       .former_replid = "of a",
+       .offset = 100,
+       .former_end = 100};
+  misses.erase(kA);
+  pass(3s);
+  CHECK(shard().primary == cluster::ShardServer{kA, "a2"});
+}
+
+TEST_CASE_FIXTURE(PoweredShard,
+                  "a primary that follows a dead failover target does not wait for it") {
+  done(map, cluster::AddBackend{pool().serial, {.name = "c", .address = "c:1", .shard = "a"}});
+  const cluster::ShardServer target{cluster::BackendSerial{3}, "c"};
+  shard().replicas = {{target, cluster::ReplicaStage::kInSync}};
+  shard().managed.push_back({.server = target, .address = "c:1"});
+  misses = {{target.backend, Miss::kRefused}};
+  a.is_replica = true;
+  a.former_replid = std::exchange(a.replid, "of c");
+  a.former_end = a.offset;
+  b.is_linked = false;
+  const uint32_t since = shard().since;
+  pass(3s);
+  CHECK(shard().since > since);
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "the newest file still wins after its promotion was abandoned") {
+  const uint32_t view = shard().view;
+  boot(kB, 20, 5);
+  ++shard().view;
+  shard().rollbacks = {{.from_view = view + 1, .to_view = view, .sequence = b.sequence}};
+  b.mark = with_mac({view + 2, view + 2, last_mark.origin}, map.generation, shard().mark_key);
+  shard().view += 2;
+  boot(kA, 10, 9);
+  CHECK(shard().primary.backend == kB);
+}
+
+TEST_CASE_FIXTURE(PoweredShard,
+                  "a pool that becomes none forgets no file while it has no primary") {
+  pool().spec.is_becoming_none = true;
+  shard().replicas.clear();
+  boot(kB, 20, 5);
+  CHECK(shard().find_managed(kB) != nullptr);
+}
+
+TEST_CASE_FIXTURE(PoweredShard,
+                  "a file of the present term counts although a choice has protected it") {
+  shard().rollbacks = {{.from_view = shard().view, .to_view = last_mark.view - 1}};
+  boot(kB, 20, 5);
+  boot(kA, 10, 9);
+  CHECK(shard().primary.backend == kB);
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "the sequence number orders copies that leave a stream together") {
+  shard().replicas.clear();
+  misses.clear();
+  a.is_replica = true;
+  a.former_replid = std::exchange(a.replid, "of a again");
+  a.former_end = a.offset++;
+  ++a.sequence;
+  b.is_linked = false;
+  pass(3s);
+  CHECK(shard().primary.backend == kA);
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "a named primary that skips a command protects the others") {
+  misses.clear();
+  refusals[kB] = Detach{};
+  cluster::Shard next = shard();
+  next.primary = {kB};
+  next.replicas.clear();
+  next.since = ++next.view;
+  done(map, cluster::SetShard{pool().serial, next});
+  b.apply_errors = 1;
+  pass(1s);
+  CHECK(shard().find_managed(kA)->protected_above == 0);
+}
+
 TEST_CASE_FIXTURE(PoweredShard, "a shard waits for the newest file while a Sentinel watches it") {
   boot(kB, 20, 5);
   b.has_sentinel = true;
