@@ -122,6 +122,8 @@ class PowerFailures(ByzantineTest):
         liar.mode = "old values"
         for one in [*servers, *self.members]:
             one.start()
+        # All slots also count as in place until the proxy has noticed the restarts.
+        wait_until(lambda: "recover the frozen slots" in self.logs(), "the recovery", 60)
         # Until the servers are equal, each command needs the liar, which is slow.
         wait_until(lambda: self.replication(self.members[0])[0]["slots"]["in_place"] == 4096, "equal servers", 120)
         self.wait_until_served()
