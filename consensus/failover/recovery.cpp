@@ -28,12 +28,12 @@ bool has_newer_writes(const Survivor& one, const Survivor& other) {
   // The polls come at different times, so a replica can seem to be ahead of its primary.
   if (one.seen->replid == other.seen->replid && one.seen->is_replica != other.seen->is_replica)
     return other.seen->is_replica;
-  if (one.view != other.view) return one.view > other.view;
   const cluster::StreamEnd own = end_of_writes(*one.seen);
   const cluster::StreamEnd others = end_of_writes(*other.seen);
   if (own.replid == others.replid && own.offset != others.offset) return own.offset > others.offset;
   const auto rank = [](const Survivor& survivor) {
-    return std::tuple(std::max(survivor.seen->sequence, survivor.seen->partial_sequence),
+    return std::tuple(survivor.view,
+                      std::max(survivor.seen->sequence, survivor.seen->partial_sequence),
                       survivor.is_running_copy);
   };
   return rank(one) > rank(other);
@@ -46,13 +46,14 @@ Survivor survivor_at(const ShardServers& servers, cluster::BackendSerial backend
   const bool is_authentic_mark = seen.mark.layout == 0 || is_authentic(seen.mark, shard.mark_key);
   const uint32_t view = is_authentic_mark ? seen.view : 0;
   // Eviction may have taken the mark.
-  const uint32_t view_by_stream = shares_history(shard, seen) ? shard.recovery.known_view : 0;
+  const uint32_t reached = shard.is_in_sync_set(backend) ? shard.recovery.known_view : shard.since;
+  const uint32_t view_by_stream = shares_history(shard, seen) ? reached : 0;
   if (backend == shard.primary.backend && servers.sound_primary() != nullptr)
     return {backend, &seen, view != 0 ? view : view_by_stream, true};
   const cluster::ManagedServer* known = shard.find_managed(backend);
   const bool is_same_process = known != nullptr && known->server.run_id == seen.run_id;
   const bool was_in_sync = is_same_process && shard.is_in_sync_set(backend);
-  const bool has_data = view != 0 || (was_in_sync && view_by_stream != 0 && seen.keys != 0);
+  const bool has_data = view != 0 || (is_same_process && view_by_stream != 0 && seen.keys != 0);
   const bool is_forbidden =
       backend != shard.primary.backend &&
       (refusal_for_promotion(seen) || servers.map().backends.at(backend).by_operator);

@@ -101,6 +101,8 @@ void Switchover::send_commands(ShardServers& servers, const ServerState& primary
       primary.has_sentinel) {
     return fail(servers, "the replica cannot be promoted");
   }
+  // The servers are about to leave the stream that the map knows. Only the mark then orders files.
+  if (primary.view == 0) return fail(servers, "its mark was missing");
   for (const cluster::BackendSerial backend : {old, shard.failover_target}) {
     const PollStatus& poll_status = servers.poll_status(backend);
     if (!poll_status.refusal.empty() && poll_status.refused_at >= attempt_.began_at) {

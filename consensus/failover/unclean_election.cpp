@@ -156,13 +156,16 @@ bool waits_for_other_copies(const ShardServers& servers, cluster::BackendSerial 
   return waits;
 }
 
-void note_rollback(cluster::Shard& shard, const cluster::Rollback& rollback) {
+void note_rollback(cluster::Shard& shard, cluster::Rollback rollback) {
   const bool is_known = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
     return one.from_view == rollback.from_view &&
            std::pair(one.to_view, one.sequence) <= std::pair(rollback.to_view, rollback.sequence);
   });
   if (is_known || rollback.to_view > shard.view || mutated(cluster::ShardMutation::kProtectNobody))
     return;
+  // An earlier choice has newer data, and may have got the next view.
+  if (shard.has_pending_rollback() && shard.mark_key && shard.rollbacks.back().from_view == shard.view)
+    rollback.from_view = ++shard.view;
   std::vector<cluster::Rollback>& kept = shard.rollbacks;
   if (kept.size() == cluster::kRollbacksKept) {
     // One entry then protects all data of both, and of the views between them.

@@ -168,6 +168,7 @@ void Site::recover(const Map& earlier) {
   oracle.note_losses(pool_in(earlier).losses, pool_in(next).losses, primary());
   if (!shard_in(next).is_open()) {  // the views may begin again
     acknowledged_.clear();
+    terms_.clear();
     std::ranges::for_each(servers, &Server::forget_written_view);
   }
   if (!shard_in(map).is_recovering()) lost_ = map;
@@ -212,6 +213,7 @@ void Site::note_written(const Server& server, size_t element) {
 
 void Site::note_position(size_t element, cluster::WritePosition position,
                          const cluster::Shard& shard) {
+  terms_[element] = shard.since;
   if (shard.sequence_since == 0 || may_be_deceived(shard)) return;
   scheduler.count(kNumberedWrites);
   acknowledged_.push_back({element, shard.since, position});
@@ -244,6 +246,10 @@ bool Site::is_known_as_diverged(const Server& server) const {
 
 Elements Site::counted_in_file(const Server& server) const {
   Elements elements = server.saved_elements();
+  // The file of an earlier primary term may have the first attempt of a write that was sent again.
+  for (const auto& [element, since] : terms_) {
+    if (server.saved_view() != 0 && server.saved_view() < since) elements.reset(element);
+  }
   if (server.saved_sequence() < cluster::kFirstSequence) return elements;
   for (const Acknowledged& write : acknowledged_) {
     if (write.position > cluster::WritePosition{server.saved_view(), server.saved_sequence()})
@@ -317,6 +323,10 @@ void Site::review() {
   const auto is_whole = [&](const cluster::ShardServer& named) {
     const Server& server = server_of(truth, named.backend);
     if (truth != map && (shard_in(map).primary.run_id.empty() || !can_recover_from(named.backend)))
+      return false;
+    // A worker that is still connected waits only for the replicas of the recovered map.
+    if (truth != map && named != shard_in(map).primary && !shard_in(map).find_replica(named.backend) &&
+        !includes(server.elements(), oracle.shown()))
       return false;
     return server.process() != 0 && !server.is_spoiled() && !server.is_neighbour() &&
            !server.is_emptied() && (!server.has_diverged() || named == shard.primary) &&

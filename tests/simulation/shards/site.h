@@ -113,6 +113,7 @@ class Site {
   std::set<const Server*> forgotten_files_;
   std::vector<cluster::Nonce> lost_passwords_;  // a recovered map does not know who has got these
   std::vector<Acknowledged> acknowledged_;
+  std::map<size_t, uint32_t> terms_;  // by element: the primary term of its acknowledgement
   std::map<size_t, cluster::WritePosition> before_writes_;  // by element; of the first attempt
   Map lost_;                                                // the last map before a forced recovery
 };

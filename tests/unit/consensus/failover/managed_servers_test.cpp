@@ -19,6 +19,16 @@ TEST_CASE_FIXTURE(
   CHECK(refuses_writes(b));
 }
 
+TEST_CASE_FIXTURE(ScriptedShard, "a primary that has lost its mark gets no FAILOVER") {
+  open_with_replica();
+  map.backends.at(kA).state = cluster::BackendState::kDraining;
+  shard().failover_target = kB;
+  a.mark = {};
+  refusals[kA] = WriteView{};
+  pass(1s);
+  CHECK_FALSE(has_got<FailoverTo>(kA));
+}
+
 TEST_CASE_FIXTURE(ScriptedShard, "a FAILOVER that does not end is aborted") {
   open();
   a.is_switching_over = true;

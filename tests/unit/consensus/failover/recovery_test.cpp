@@ -79,6 +79,17 @@ TEST_CASE_FIXTURE(RecoveredShard, "a running copy without a mark beats an older 
        .replid = "of a2"};
   b.mark = {};
   b.sequence = cluster::kFirstSequence + 1;
+  SUBCASE("in sync") {}
+  SUBCASE("dropped, beside a file of an earlier primary term") {
+    shard().replicas.clear();
+    a.mark = signed_mark(shard().since - 1, 0, 1);
+  }
+  SUBCASE("dropped, beside a snapshot that ends earlier") {
+    shard().replicas.clear();
+    a.mark = signed_mark(++shard().view, 0, 1);
+    a.former_replid = "of a";
+    a.former_end = a.offset = 90;
+  }
   recover();
   CHECK(shard().primary.backend == kB);
 }

@@ -262,6 +262,20 @@ TEST_CASE_FIXTURE(PoweredShard, "the newest file still wins after its promotion 
   CHECK(shard().primary.backend == kB);
 }
 
+TEST_CASE_FIXTURE(PoweredShard, "a second choice does not take the view of the first") {
+  const uint32_t view = shard().view;
+  shard().replicas.clear();
+  shard().rollbacks = {
+      {.from_view = view, .to_view = view, .sequence = cluster::kFirstSequence + 20}};
+  give_up(kB);
+  boot(kA, 10, 9);
+  REQUIRE(shard().primary == cluster::ShardServer{kA, "a2"});
+  last_mark = with_mac({view + 1, view + 1, last_mark.origin}, map.generation, shard().mark_key);
+  shard().find_managed(kB)->protected_above = cluster::ManagedServer::kNotProtected;  // a swap
+  boot(kB, 20, 5);
+  CHECK(is_protected(kB));
+}
+
 TEST_CASE_FIXTURE(PoweredShard,
                   "a pool that becomes none forgets no file while it has no primary") {
   pool().spec.is_becoming_none = true;
