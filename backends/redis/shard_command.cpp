@@ -64,6 +64,8 @@ struct ActionWriter {
   void operator()(const failover::ReplicaOf& action) const {
     if (own.port != 0) announce(own);
     log_in(acceptor::to_text(action.password));
+    // A former replica of this server may still have a password, and would copy skipped commands.
+    commands.add({"ACL", "SETUSER", failover::kReplicaUser, "reset"});
     commands.add({"CLIENT", "KILL", "TYPE", "master"});
     // A subscription would survive a full resync, and lack the messages that the resync skips.
     commands.add({"CLIENT", "KILL", "TYPE", "pubsub"});

@@ -236,6 +236,14 @@ void restore_diskless_load(ShardServers& servers, const cluster::ManagedServer& 
   servers.propose(std::move(next));
 }
 
+/// With a wrong password, no REPLICAOF can replace the primary's data. A switchover needs a true
+/// password, and so does a Sentinel that still manages the server.
+bool needs_wrong_password(const ShardServers& servers, const ServerState& seen) {
+  const cluster::Shard& shard = servers.shard();
+  return shard.mark_key && &seen == servers.sound_primary() && !seen.settings.is_locked &&
+         shard.failover_target == cluster::BackendSerial{} && !refusal_for_role(seen);
+}
+
 void keep_server(ShardServers& servers, const OffsetHistory& offsets,
                  const cluster::ManagedServer& one, Goal goal) {
   const cluster::Shard& shard = servers.shard();
@@ -280,7 +288,10 @@ void keep_server(ShardServers& servers, const OffsetHistory& offsets,
   } else if (goal != Goal::kInService) {
     release_server(servers, one, goal);
   } else if (is_usable) {
-    set_limits(servers, backend, *seen, limits_in_service(servers, offsets, one, *seen));
+    const cluster::ServerLimits limits = limits_in_service(servers, offsets, one, *seen);
+    if (limits != seen->settings.limits) return set_limits(servers, backend, *seen, limits);
+    if (needs_wrong_password(servers, *seen) && may_reconfigure(servers, backend, *seen))
+      servers.command(backend, ForgetPassword{});
   }
 }
 

@@ -53,7 +53,8 @@ struct SetReplicaPassword {
 };
 
 /// Announce · CONFIG SET masteruser quorate-replica · CONFIG SET masterauth PASSWORD ·
-/// CLIENT KILL TYPE master · CLIENT KILL TYPE pubsub · REPLICAOF HOST PORT
+/// ACL SETUSER quorate-replica reset · CLIENT KILL TYPE master · CLIENT KILL TYPE pubsub ·
+/// REPLICAOF HOST PORT
 struct ReplicaOf {
   cluster::BackendSerial primary{};
   cluster::Nonce password;

@@ -410,8 +410,12 @@ LogicalTime ShardServers::command(cluster::BackendSerial backend, const ServerAc
     if (std::holds_alternative<WriteView>(action)) {
       command.min_replicas = server_state->settings.limits.min_replicas;
     }
+    // The primary of a pool that has become `none` is still the cluster's.
+    const bool stays = std::holds_alternative<Release>(action) &&
+                       backend == shard_->primary.backend &&
+                       state_of(backend) != cluster::BackendState::kRemoved;
     // Before cluster version 4, this removes the claim of a lost cluster.
-    if (shard_->mark_key || server_state->settings.claim)
+    if ((shard_->mark_key || server_state->settings.claim) && !stays)
       command.claim = claim_after(*map_, *shard_, *server_state, action);
   }
   known.seen.reset();

@@ -288,6 +288,22 @@ class Meddling(FaultsTest):
             self.assertIsInstance(client.ask("GET", "k7"), Error)
         self.assertEqual(self.stage(self.proxy, self.primary), "primary")
 
+    def test_a_replicaof_does_not_replace_the_data_of_the_only_copy(self):
+        stranger = self.shard_server("--repl-diskless-sync-delay", "0")
+        self.replica.kill()
+        self.proxy.proxy.freeze()
+        self.assertEqual(ask(self.primary, "REPLICAOF", HOST, stranger.port), b"OK")
+        wait_until(lambda: ask(stranger, "ACL", "LOG") or info(stranger)["sync_full"] != "0", "a login")
+        self.proxy.proxy.thaw()
+        self.through(self.proxy, "SET", "later", 1)
+        self.assert_filled(self.primary)
+
+    def test_a_former_primary_lets_nobody_replicate_from_it(self):
+        self.ok(self.proxy.cli("backend", "drain", self.primary.address, "--yes"))
+        self.ok(self.proxy.cli("backend", "ready", self.primary.address))
+        self.wait_until_replicates(self.proxy, self.primary, self.replica)
+        self.assertIn(b"off", ask(self.primary, "ACL", "GETUSER", "quorate-replica")[1])
+
     def test_a_primary_that_an_operator_has_made_a_replica_does_not_stop_the_shard(self):
         self.assertEqual(ask(self.primary, "REPLICAOF", HOST, free_port()), b"OK")
         self.through(self.proxy, "SET", "later", 1)

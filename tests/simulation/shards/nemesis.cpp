@@ -132,6 +132,9 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
     case Fault::kLoadUsers: return server.load_users();
     case Fault::kReplicaOfNoOne: site_.cases.on_detaching(server); return server.replicate(nullptr);
     case Fault::kReplicaOfStranger:
+      // A plain REPLICAOF. The other half of the operators first remove the cluster's login.
+      if (server.poll().settings.is_ours && scheduler_.one_in(2))
+        return server.replicate(site_.servers.back(), /*keeps_login=*/true);
       // A replica that is detached twice cannot show any more where its data is from.
       if (!server.is_replica() &&
           (&server != &site_.primary() || shard_in(site_.map).has_pending_rollback()))

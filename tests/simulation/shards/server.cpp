@@ -255,6 +255,7 @@ std::string Server::carry_out(const failover::ServerCommand& command, Server* na
             return std::string();
           },
           [&](const failover::ReplicaOf& action) {
+            config_.accepted = {};
             return log_in_with(true, action.password), change_role(named);
           },
           [&](const failover::ForgetPassword&) { return log_in_with(true, {}); },
@@ -434,11 +435,13 @@ void Server::set_up(bool appends, bool is_full, bool serves_stale, bool is_read_
   start(false);
 }
 
-void Server::replicate(Server* source) {
+void Server::replicate(Server* source, bool keeps_login) {
   if (process_ == 0 || is_loading() || failover_target_ != nullptr) return;
   if (source == nullptr) return promote();
-  config_.is_ours = false;
-  config_.password = {};
+  if (!keeps_login) {
+    config_.is_ours = false;
+    config_.password = {};
+  }
   replicate_from(source);
 }
 

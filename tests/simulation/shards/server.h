@@ -182,7 +182,8 @@ class Server {
   void swap_files(Server& other);
   /// Exchanges the server's file with that of a server of another shard. REQUIRES: it is dead.
   void swap_with_neighbour();
-  void replicate(Server* source);
+  /// An operator's REPLICAOF. Unless `keeps_login`, the operator first removes the cluster's login.
+  void replicate(Server* source, bool keeps_login = false);
   void spoil() { is_spoiled_ = true; }
   void flush_all();
   void evict_view();

@@ -349,6 +349,8 @@ const char* World::flaw() {
     return "a fence is not complete";
   }
   if (shard.failover_target != cluster::BackendSerial{}) return "a switchover has not ended";
+  if (shard.mark_key && site_.mode() != Consistency::kNone && !primary.poll().settings.is_locked)
+    return "a REPLICAOF could replace the primary's data";
   if (primary.writes_at() > scheduler_.now()) return "the primary holds writes back";
   for (size_t i = 0; i < server_count_; ++i) {
     if (const char* found = flaw_of(*site_.servers[i])) return found;

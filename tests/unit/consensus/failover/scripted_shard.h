@@ -129,10 +129,13 @@ class ScriptedShard {
     if (command.claim) server.settings.claim = *command.claim;
     if (const auto* write = std::get_if<WriteView>(&action)) server.mark = write->mark;
     if (const auto* set = std::get_if<SetLimits>(&action)) server.settings.limits = set->limits;
-    if (std::holds_alternative<ForgetPassword>(action)) server.settings.is_locked = true;
+    if (std::holds_alternative<ForgetPassword>(action))
+      server.settings.is_ours = server.settings.is_locked = true;
     if (std::holds_alternative<Detach>(action)) server.is_replica = server.is_linked = false;
-    if (std::holds_alternative<Release>(action))
-      server.is_replica = server.is_linked = server.settings.is_ours = false;
+    if (std::holds_alternative<Release>(action)) {
+      server.is_replica = server.is_linked = false;
+      server.settings.is_ours = server.settings.is_locked = false;
+    }
     if (std::holds_alternative<ReplicaOf>(action)) {
       server.is_replica = server.settings.is_ours = true;
       server.settings.is_locked = false;
