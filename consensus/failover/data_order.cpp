@@ -25,7 +25,8 @@ uint64_t offset_in_term(const cluster::Shard& shard, const ServerState& seen) {
   if (!shard.mark_key || seen.keys == 0 || !shares_history(shard, seen)) return 0;
   if (seen.replid == shard.replid) return seen.offset > 1 ? seen.offset : 0;
   // The server has left the stream. Expired keys move the offset of one that has loaded a snapshot.
-  const bool has_taken_no_writes = seen.is_replica || seen.offset == seen.former_end ||
+  const bool has_followed = seen.is_replica && seen.run_id != shard.primary.run_id;
+  const bool has_taken_no_writes = has_followed || seen.offset == seen.former_end ||
                                    (!seen.has_known_data && seen.settings.claim.view == 0);
   return has_taken_no_writes ? seen.former_end : 0;
 }

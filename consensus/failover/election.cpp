@@ -53,6 +53,19 @@ bool Election::has_seen_all(ShardServers& servers) const {
   return has_seen;
 }
 
+bool Election::claim_view(ShardServers& servers, const cluster::ShardServer& choice) {
+  const cluster::Shard& shard = servers.shard();
+  if (std::exchange(choice_, choice) != choice && shard.has_pending_rollback() && shard.mark_key &&
+      servers.seen(choice.backend)->view <= shard.view) {
+    used_view_ = shard.view + 1;
+  }
+  if (shard.view >= used_view_) return true;
+  cluster::Shard next = shard;
+  next.view = used_view_;
+  servers.propose(std::move(next));
+  return false;
+}
+
 void Election::wait_for(const ShardServers& servers, cluster::BackendSerial backend,
                         std::string words) {
   const bool can_give_up = servers.map().cluster_version >= 4;

@@ -35,6 +35,10 @@ class Election {
   /// Returns false while a server may still show better data than those that have answered.
   bool has_seen_all(ShardServers& servers) const;
 
+  /// Returns true if no earlier choice of an unclean election can have got the next view. Otherwise
+  /// it proposes to skip that view, because two servers with different data must not show the same.
+  bool claim_view(ShardServers& servers, const cluster::ShardServer& choice);
+
   /// Tells the operator why the shard has no primary. `words` continue the server's name.
   void block(cluster::BackendSerial backend, std::string words) {
     refusals_.try_emplace(backend, std::move(words));
@@ -52,6 +56,8 @@ class Election {
   base::Instant began_at_{};
   std::vector<cluster::BackendSerial> backends_;
   size_t given_up_ = 0;
+  cluster::ShardServer choice_;
+  uint32_t used_view_ = 0;  // by an earlier choice
   std::map<cluster::BackendSerial, std::string> refusals_;
 };
 

@@ -101,6 +101,21 @@ bool needs_full_resync(const ShardServers& servers, cluster::BackendSerial backe
   });
 }
 
+/// Servers that restart can swap their addresses. So if a diverged server may have restarted, each
+/// other such server may have its file, and needs a full resync.
+void suspect_restarted(const ShardServers& servers, cluster::Shard& next) {
+  const auto may_have_restarted = [&](const cluster::ManagedServer& one) {
+    const ServerState* seen = servers.seen(one.server.backend);
+    return (seen == nullptr || seen->run_id != one.server.run_id) &&
+           !next.is_in_sync_set(one.server.backend);
+  };
+  const bool has_lost_file = std::ranges::any_of(
+      next.managed, [&](const auto& one) { return one.has_diverged && may_have_restarted(one); });
+  for (cluster::ManagedServer& one : next.managed) {
+    if (has_lost_file && may_have_restarted(one)) one.has_diverged = true;
+  }
+}
+
 /// Returns true if a full resync empties the server before the snapshot has arrived.
 bool empties_early(const ServerConfig& settings) {
   const std::string& load = settings.diskless_load;
@@ -214,6 +229,7 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
   }
   next.replicas.push_back({.server = {first, servers.seen(first)->run_id},
                            .is_promotable = !refusal_for_promotion(*servers.seen(first))});
+  suspect_restarted(servers, next);
   begin_managing(servers, next, first, *servers.seen(first));
   note_rewrites(next, first, *servers.seen(first));
   if (needs_full_resync(servers, first, *servers.seen(first)))

@@ -60,12 +60,18 @@ cluster::BackendSerial newest_copy(const ShardServers& servers, const DataOrder&
   const auto is_best = [&](cluster::BackendSerial one) {
     return best == none || order.is_newer({one, *seen(one)}, {best, *seen(best)});
   };
-  const bool has_whole_copy = std::ranges::any_of(
+  // Any file may be that of a diverged server, because servers can swap their addresses.
+  const auto whole_copy = std::ranges::find_if(
       servers.backends(), [&](auto one) { return is_whole_copy(servers, one, seen(one)); });
+  if (whole_copy != servers.backends().end() &&
+      std::ranges::any_of(shard.managed, &cluster::ManagedServer::has_diverged)) {
+    election.block(*whole_copy, kLacksPriority);
+    return none;
+  }
   cluster::BackendSerial forbidden = none;
   const auto compare = [&](bool is_last_resort) {
     for (const cluster::BackendSerial other : servers.backends()) {
-      if (seen(other) == nullptr || (has_whole_copy && has_diverged(shard, other))) continue;
+      if (seen(other) == nullptr) continue;
       if (is_comparable_copy(servers, other, *seen(other), is_last_resort) && is_best(other))
         (has_priority(*seen(other)) && !seen(other)->has_sentinel ? best : forbidden) = other;
     }
@@ -156,16 +162,13 @@ bool waits_for_other_copies(const ShardServers& servers, cluster::BackendSerial 
   return waits;
 }
 
-void note_rollback(cluster::Shard& shard, cluster::Rollback rollback) {
+void note_rollback(cluster::Shard& shard, const cluster::Rollback& rollback) {
   const bool is_known = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
     return one.from_view == rollback.from_view &&
            std::pair(one.to_view, one.sequence) <= std::pair(rollback.to_view, rollback.sequence);
   });
   if (is_known || rollback.to_view > shard.view || mutated(cluster::ShardMutation::kProtectNobody))
     return;
-  // An earlier choice has newer data, and may have got the next view.
-  if (shard.has_pending_rollback() && shard.mark_key && shard.rollbacks.back().from_view == shard.view)
-    rollback.from_view = ++shard.view;
   std::vector<cluster::Rollback>& kept = shard.rollbacks;
   if (kept.size() == cluster::kRollbacksKept) {
     // One entry then protects all data of both, and of the views between them.
@@ -272,6 +275,7 @@ void elect_unclean(ShardServers& servers, Election& election, bool is_demoted) {
   const ServerState& best = *servers.seen(backend);
   if (best.is_replica && best.has_sentinel) return election.block(backend, *refusal_for_role(best));
   if (!is_primary_named(shard) && waits_for_other_copies(servers, backend, election)) return;
+  if (!election.claim_view(servers, {backend, best.run_id})) return;
   // This is recorded first, because the next command overwrites the view that the data has.
   cluster::Shard next = with_rollback(servers, order, backend, election.began());
   if (next != shard) return servers.propose(std::move(next));

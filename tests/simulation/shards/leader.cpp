@@ -215,6 +215,13 @@ void Leader::arrive(Connection& connection, const failover::ServerRequest& reque
   };
   if (!is_of_older_generation_ && std::ranges::any_of(site_.named_connections, is_later))
     scheduler_.violate("a former leader's command runs after a poll of its successor");
+  // Without CLIENT LIST, a later connection cannot stop a late command.
+  const auto& all = site_.named_connections;
+  if (std::any_of(std::ranges::find(all, &connection), all.end(), [&](const Connection* other) {
+        return other != &connection && &other->server == &server && !other->is_fenced;
+      })) {
+    site_.may_keep_settings |= is_former_ || !connection.is_open;
+  }
   const std::string error = is_overtaken ? "" : server.obey(*command, named);
   if (command->min_replicas != 0) server.set_min_replicas(command->min_replicas);  // behind EXEC
   if (is_overtaken) scheduler_.count(kOvertakenCommands);

@@ -127,7 +127,7 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
     case Fault::kSave: return server.save();
     case Fault::kRewriteConfig:
       // The operator has made the group's settings the server's own.
-      may_keep_settings_ = true;
+      site_.may_keep_settings = true;
       return server.rewrite_config();
     case Fault::kLoadUsers: return server.load_users();
     case Fault::kReplicaOfNoOne: site_.cases.on_detaching(server); return server.replicate(nullptr);
@@ -181,7 +181,7 @@ void World::drain(const Server& server, Instant until, bool replaces) {
     faults_end_ = std::max(faults_end_, back);
     scheduler_.at(back, [this, &server] {
       // A server that was not released in time returns with the group's settings as its own.
-      may_keep_settings_ = may_keep_settings_ || !has_own_settings(server);
+      site_.may_keep_settings = site_.may_keep_settings || !has_own_settings(server);
       site_.commit(cluster::AddBackend{pool_in(site_.map).serial, Site::spec_of(server)});
     });
   });
@@ -425,7 +425,7 @@ void World::recover_by_force(const Map& earlier) {
     const cluster::ManagedServer* known = shard_in(earlier).find_managed(one.server.backend);
     if (known == nullptr || known->own_diskless_load != one.own_diskless_load ||
         (!one.own_diskless_load.empty() && known->server != one.server))
-      may_keep_settings_ = true;
+      site_.may_keep_settings = true;
   }
   site_.recover(earlier);
   elect();

@@ -58,11 +58,11 @@ void World::fail_power() {
   for (Server* server : in_sync) {
     if (server != late) durable |= site_.counted_in_file(*server) & served;
   }
-  // Keys without a mark, and those from before a forced recovery, are protected.
+  // Keys without a mark, and those that the shard has given up, are protected.
   std::vector<bool> is_protected;
   for (const Server* server : site_.servers) {
     is_protected.push_back(server->saved_elements().any() &&
-                           server->saved_view() <= shard_in(site_.map).recovery.last_view);
+                           (server->saved_view() == 0 || site_.has_given_up_file(*server)));
   }
   // Nothing orders the append-only files of a view in which the sequence number or the mark was
   // lost.

@@ -132,6 +132,15 @@ void Site::check_replicas(const Map& next) {
   }
 }
 
+bool Site::has_given_up_file(const Server& server) const {
+  const cluster::Shard& shard = shard_in(map);
+  const uint32_t view = server.saved_view();
+  return (view != 0 && view <= shard.recovery.last_view && !shard.is_recovering()) ||
+         std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
+           return view > one.to_view && view <= one.from_view;
+         });
+}
+
 void Site::check_empty_start(const cluster::Shard& next) {
   const cluster::Shard& shard = shard_in(map);
   const bool is_given_up = shard.primary.run_id.empty();
@@ -144,15 +153,8 @@ void Site::check_empty_start(const cluster::Shard& next) {
       continue;
     }
     const Server& server = server_of(map, serial);
-    // The shard has gone on without such a file before.
-    const uint32_t view = server.saved_view();
-    const bool is_given_up_file =
-        (view != 0 && view <= shard.recovery.last_view && !shard.is_recovering()) ||
-        std::ranges::any_of(shard.rollbacks, [&](const auto& one) {
-          return view > one.to_view && view <= one.from_view;
-        });
     if (server.process() == 0 && server.appends() && server.saved_elements()[kOriginalKeys] &&
-        !is_given_up_file) {
+        !has_given_up_file(server)) {
       scheduler.violate("the shard begins empty, although a stopped server has its data in a file");
     }
   }
@@ -325,8 +327,8 @@ void Site::review() {
     if (truth != map && (shard_in(map).primary.run_id.empty() || !can_recover_from(named.backend)))
       return false;
     // A worker that is still connected waits only for the replicas of the recovered map.
-    if (truth != map && named != shard_in(map).primary && !shard_in(map).find_replica(named.backend) &&
-        !includes(server.elements(), oracle.shown()))
+    if (truth != map && named != shard_in(map).primary &&
+        !shard_in(map).find_replica(named.backend) && !includes(server.elements(), oracle.shown()))
       return false;
     return server.process() != 0 && !server.is_spoiled() && !server.is_neighbour() &&
            !server.is_emptied() && (!server.has_diverged() || named == shard.primary) &&

@@ -66,6 +66,8 @@ class Site {
   bool has_answered_leader(const Server& server, Duration time);
   /// Returns the writes in the server's file, without those whose ack round it lacks.
   Elements counted_in_file(const Server& server) const;
+  /// Returns true if a rollback or a forced recovery has gone on without the server's file.
+  bool has_given_up_file(const Server& server) const;
   /// A script has changed the mark.
   void note_forgery() { forged_in_ = shard_in(map).view; }
   /// A forged mark can hide a newer view from a proxy whose plan has this `shard`.
@@ -82,6 +84,7 @@ class Site {
   Server::Listeners listeners;
   std::vector<Server*> servers;  ///< those of the shard, then a stranger
   std::vector<LeaderConnection*> named_connections;
+  bool may_keep_settings = false;  ///< a released server may have the group's settings
   std::map<const Server*, Instant> cut_from_leader_until;
   Map map;
   std::function<void()> on_commit;

@@ -365,12 +365,12 @@ bool World::has_own_settings(const Server& server) const {
 const char* World::flaw_of(const Server& server) {
   const cluster::Backend* backend = site_.backend_of(server);
   if (backend == nullptr || backend->state != BackendState::kUp) return "a server is not up";
-  if (server.diskless_load() == failover::kSafeDisklessLoad && !may_keep_settings_)
+  if (server.diskless_load() == failover::kSafeDisklessLoad && !site_.may_keep_settings)
     return "a server has not got its own repl-diskless-load back";
   const failover::ServerState seen = server.poll();
   if (site_.mode() == Consistency::kNone) {
     if (shard_in(site_.map).find_managed(backend->serial) == nullptr) {
-      return has_own_settings(server) || may_keep_settings_
+      return has_own_settings(server) || site_.may_keep_settings
                  ? nullptr
                  : "a server has kept the group's settings";
     }
@@ -389,7 +389,7 @@ const char* World::flaw_of(const Server& server) {
   if (&server == &site_.primary()) {
     const cluster::ManagedServer* known = shard_in(site_.map).find_managed(backend->serial);
     const cluster::ServerLimits& own =
-        may_keep_settings_ && known != nullptr ? known->own : own_limits_[server.number()];
+        site_.may_keep_settings && known != nullptr ? known->own : own_limits_[server.number()];
     const uint32_t wanted = pool_in(site_.map).spec.bounded_loss ? 1 : own.min_replicas;
     return server.limits().min_replicas == wanted ? nullptr : "min-replicas-to-write is wrong";
   }

@@ -112,7 +112,6 @@ class World {
   bool has_clients_ = true;
   bool needs_calm_start_ = false;
   std::map<const Server*, size_t> written_outside_;  // since the server was released
-  bool may_keep_settings_ = false;  // a released server may have the group's settings
 };
 
 }  // namespace quorate::shard_simulation

@@ -7,6 +7,20 @@ namespace {
 
 using namespace std::chrono_literals;
 
+TEST_CASE_FIXTURE(ScriptedShard, "a server that restarts with a diverged one may have its file") {
+  open_with_copy();
+  done(map, cluster::AddBackend{pool().serial, {.name = "c", .address = "c:1", .shard = "a"}});
+  const cluster::BackendSerial diverged{3};
+  shard().managed.push_back({.server = {diverged, "c"}, .address = "c:1", .has_diverged = true});
+  misses[diverged] = Miss::kRefused;
+  bool has_restarted = true;
+  SUBCASE("restarted") { b.run_id = "b2"; }
+  SUBCASE("still running") { has_restarted = false; }
+  pass(1s);
+  REQUIRE(has_got<ReplicaOf>(kB));
+  CHECK(has_got<Detach>(kB) == has_restarted);
+}
+
 TEST_CASE_FIXTURE(ScriptedShard, "a join that fails is withdrawn, and the report says why") {
   open();
   base::Duration time = 1s;

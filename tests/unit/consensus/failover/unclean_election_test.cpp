@@ -262,11 +262,38 @@ TEST_CASE_FIXTURE(PoweredShard, "the newest file still wins after its promotion 
   CHECK(shard().primary.backend == kB);
 }
 
+TEST_CASE_FIXTURE(PoweredShard, "a primary that has left the stream may have written since") {
+  shard().replicas.clear();
+  misses.clear();
+  a.mark = with_mac({++shard().view, 0, last_mark.origin}, map.generation, shard().mark_key);
+  a.is_replica = true;
+  a.former_replid = std::exchange(a.replid, "of a, later");
+  a.former_end = std::exchange(a.offset, 120);
+  b.is_linked = false;
+  pass(3s);
+  CHECK(shard().primary.backend == kA);
+}
+
+TEST_CASE_FIXTURE(PoweredShard, "no file replaces a whole copy while a server has diverged") {
+  done(map, cluster::AddBackend{pool().serial, {.name = "c", .address = "c:1", .shard = "a"}});
+  const cluster::BackendSerial diverged{3};
+  shard().managed.push_back({.server = {diverged, "c"}, .address = "c:1", .has_diverged = true});
+  misses = {{diverged, Miss::kRefused}};
+  b.is_linked = false;
+  b.settings.priority = 0;
+  a.run_id = "a2";  // perhaps with the file of c
+  pass(3s);
+  CHECK(shard().primary.run_id == "a");
+  check_report(kB, "replica-priority is 0");
+}
+
 TEST_CASE_FIXTURE(PoweredShard, "a second choice does not take the view of the first") {
   const uint32_t view = shard().view;
   shard().replicas.clear();
   shard().rollbacks = {
       {.from_view = view, .to_view = view, .sequence = cluster::kFirstSequence + 20}};
+  SUBCASE("a new rollback") {}
+  SUBCASE("a known rollback") { shard().rollbacks.push_back({.from_view = view}); }
   give_up(kB);
   boot(kA, 10, 9);
   REQUIRE(shard().primary == cluster::ShardServer{kA, "a2"});
