@@ -65,7 +65,8 @@ struct ActionWriter {
     if (own.port != 0) announce(own);
     log_in(acceptor::to_text(action.password));
     // A former replica of this server may still have a password, and would copy skipped commands.
-    commands.add({"ACL", "SETUSER", failover::kReplicaUser, "reset"});
+    // The user keeps its rights: a refused ack on an open link would count as a skipped command.
+    commands.add({"ACL", "SETUSER", failover::kReplicaUser, "off"});
     commands.add({"CLIENT", "KILL", "TYPE", "master"});
     // A subscription would survive a full resync, and lack the messages that the resync skips.
     commands.add({"CLIENT", "KILL", "TYPE", "pubsub"});

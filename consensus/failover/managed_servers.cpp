@@ -237,11 +237,13 @@ void restore_diskless_load(ShardServers& servers, const cluster::ManagedServer& 
 }
 
 /// With a wrong password, no REPLICAOF can replace the primary's data. A switchover needs a true
-/// password, and so does a Sentinel that still manages the server.
+/// password, and so does a Sentinel that still manages the server. A server that denies commands
+/// might refuse its release.
 bool needs_wrong_password(const ShardServers& servers, const ServerState& seen) {
   const cluster::Shard& shard = servers.shard();
   return shard.mark_key && &seen == servers.sound_primary() && !seen.settings.is_locked &&
-         shard.failover_target == cluster::BackendSerial{} && !refusal_for_role(seen);
+         shard.failover_target == cluster::BackendSerial{} && !refusal_for_role(seen) &&
+         seen.capabilities.refusal.empty();
 }
 
 void keep_server(ShardServers& servers, const OffsetHistory& offsets,

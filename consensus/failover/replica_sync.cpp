@@ -101,18 +101,18 @@ bool needs_full_resync(const ShardServers& servers, cluster::BackendSerial backe
   });
 }
 
-/// Servers that restart can swap their addresses. So if a diverged server may have restarted, each
-/// other such server may have its file, and needs a full resync.
+/// Servers that restart can swap their addresses. So if a diverged server has restarted, each other
+/// such server may have its file, and needs a full resync.
 void suspect_restarted(const ShardServers& servers, cluster::Shard& next) {
-  const auto may_have_restarted = [&](const cluster::ManagedServer& one) {
-    const ServerState* seen = servers.seen(one.server.backend);
-    return (seen == nullptr || seen->run_id != one.server.run_id) &&
+  const auto has_restarted = [&](const cluster::ManagedServer& one) {
+    const std::string& run_id = servers.poll_status(one.server.backend).run_id;
+    return !run_id.empty() && run_id != one.server.run_id &&
            !next.is_in_sync_set(one.server.backend);
   };
-  const bool has_lost_file = std::ranges::any_of(
-      next.managed, [&](const auto& one) { return one.has_diverged && may_have_restarted(one); });
+  const bool may_have_swapped = std::ranges::any_of(
+      next.managed, [&](const auto& one) { return one.has_diverged && has_restarted(one); });
   for (cluster::ManagedServer& one : next.managed) {
-    if (has_lost_file && may_have_restarted(one)) one.has_diverged = true;
+    if (may_have_swapped && has_restarted(one)) one.has_diverged = true;
   }
 }
 

@@ -53,7 +53,7 @@ struct SetReplicaPassword {
 };
 
 /// Announce · CONFIG SET masteruser quorate-replica · CONFIG SET masterauth PASSWORD ·
-/// ACL SETUSER quorate-replica reset · CLIENT KILL TYPE master · CLIENT KILL TYPE pubsub ·
+/// ACL SETUSER quorate-replica off · CLIENT KILL TYPE master · CLIENT KILL TYPE pubsub ·
 /// REPLICAOF HOST PORT
 struct ReplicaOf {
   cluster::BackendSerial primary{};

@@ -63,7 +63,8 @@ cluster::BackendSerial newest_copy(const ShardServers& servers, const DataOrder&
   // Any file may be that of a diverged server, because servers can swap their addresses.
   const auto whole_copy = std::ranges::find_if(
       servers.backends(), [&](auto one) { return is_whole_copy(servers, one, seen(one)); });
-  if (whole_copy != servers.backends().end() &&
+  const bool has_whole_copy = whole_copy != servers.backends().end();
+  if (has_whole_copy && (best == none || seen(best)->run_id != shard.primary.run_id) &&
       std::ranges::any_of(shard.managed, &cluster::ManagedServer::has_diverged)) {
     election.block(*whole_copy, kLacksPriority);
     return none;
@@ -71,7 +72,7 @@ cluster::BackendSerial newest_copy(const ShardServers& servers, const DataOrder&
   cluster::BackendSerial forbidden = none;
   const auto compare = [&](bool is_last_resort) {
     for (const cluster::BackendSerial other : servers.backends()) {
-      if (seen(other) == nullptr) continue;
+      if (seen(other) == nullptr || (has_whole_copy && has_diverged(shard, other))) continue;
       if (is_comparable_copy(servers, other, *seen(other), is_last_resort) && is_best(other))
         (has_priority(*seen(other)) && !seen(other)->has_sentinel ? best : forbidden) = other;
     }

@@ -178,7 +178,9 @@ class ShardRelease {
       server.set("replica-announce-port", "0");
     }
     // The primary gets a login too, for the day on which somebody makes it a replica.
-    const config::Login& login = (is_primary ? servers_.back() : primary()).plan.login;
+    const config::Login login = servers_.size() == 1
+                                    ? config::Login()
+                                    : (is_primary ? servers_.back() : primary()).plan.login;
     server.set("masterauth", login.password);
     server.set("masteruser", login.user);
     if (!server.plan.is_replica) return;

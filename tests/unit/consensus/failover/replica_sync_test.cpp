@@ -12,7 +12,7 @@ TEST_CASE_FIXTURE(ScriptedShard, "a server that restarts with a diverged one may
   done(map, cluster::AddBackend{pool().serial, {.name = "c", .address = "c:1", .shard = "a"}});
   const cluster::BackendSerial diverged{3};
   shard().managed.push_back({.server = {diverged, "c"}, .address = "c:1", .has_diverged = true});
-  misses[diverged] = Miss::kRefused;
+  map.backends.at(diverged).state = cluster::BackendState::kEjected;  // it answers like b
   bool has_restarted = true;
   SUBCASE("restarted") { b.run_id = "b2"; }
   SUBCASE("still running") { has_restarted = false; }
