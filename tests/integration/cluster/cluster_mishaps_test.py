@@ -171,7 +171,7 @@ class Mishaps(ShardsTest):
         leader = self.leader(members)
         other, victim = (one for one in members if one is not leader)
         for one in members:
-            wait_until(lambda: one.proxy.events("caught up"), "the start to end")
+            one.wait_until_caught_up()
         with victim.stalled_disk():
             leader.kill()
             self.wait_for_status(other, "is stalled")

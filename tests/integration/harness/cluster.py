@@ -65,6 +65,10 @@ class Member:
         self.proxy.wait_for_start()
         return self
 
+    def wait_until_caught_up(self):
+        """Until then, a restarted proxy shows its saved map, which may be a second old."""
+        wait_until(lambda: self.proxy.events("caught up"), "the start to end")
+
     def kill(self):
         """Kills the proxy with SIGKILL."""
         self.proxy.expects_end = True

@@ -33,6 +33,13 @@ def info(server):
     return dict(line.split(":", 1) for line in lines if ":" in line)
 
 
+def wait_for_logs(*servers):
+    """Returns once the append-only files have all writes. Redis postpones a write behind a slow fsync, and rewrites
+    the file after a full resync."""
+    fields = "aof_rewrite_in_progress", "aof_rewrite_scheduled", "aof_buffer_length"
+    wait_until(lambda: all(now.get(name, "0") == "0" for now in map(info, servers) for name in fields), "the logs")
+
+
 def setting(server, name):
     return ask(server, "CONFIG", "GET", name)[1].decode()
 

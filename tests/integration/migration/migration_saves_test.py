@@ -25,7 +25,7 @@ class Saves(MigrationTest):
             server.kill()
         for server in servers:
             server.start()
-        member.start()
+        member.start().wait_until_caught_up()
 
     def wait_for_problem(self, member, state, words):
         def has_problem():

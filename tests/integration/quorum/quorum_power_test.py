@@ -79,6 +79,7 @@ class PowerFailures(ByzantineTest):
         self.take_older_log()
         for one in (servers[0], self.members[0], servers[2]):
             one.start()
+        self.members[0].wait_until_caught_up()
         # These two are a majority, and neither has the last writes.
         for server in (servers[0], servers[2]):
             wait_until(lambda one=server: self.replication(self.members[0])[1][one.address]["admitted"], "admission")
@@ -156,7 +157,7 @@ class PowerFailures(ByzantineTest):
             )
         self.recover(member)
         (loss,) = wait_until(
-            lambda: [one for one in member.proxy.status()["pools"][0]["failovers"]["newest"] if "time" in one],
+            lambda: [one for one in member.proxy.status()["pools"][0]["failovers"]["newest"] if one.get("time")],
             "the bounds",
         )
         # wait_until_served() has written 20 keys.

@@ -10,7 +10,7 @@ from pathlib import Path
 import harness
 from backup.backups import BackupTest
 from harness import slow, wait_until
-from harness.shard_faults import ask, info, restart_empty
+from harness.shard_faults import ask, info, restart_empty, wait_for_logs
 from shards.losses import LossesTest, pool_of
 
 
@@ -91,7 +91,7 @@ class PowerFailures(IncidentTest):
     def test_the_span_of_an_append_only_file_begins_shortly_before_the_failure(self):
         (servers,) = shards = self.shard_servers(options=("--appendonly", "yes"))
         (member,) = members = self.found_with_shards(shards, "async")
-        wait_until(lambda: all(info(one)["aof_rewrite_in_progress"] == "0" for one in servers), "the files")
+        wait_for_logs(*servers)
         self.fill(member, 100)
         filled = int(time.time())
         self.wait_until_noted(members)
@@ -112,7 +112,7 @@ class PowerFailures(IncidentTest):
         wait_until(lambda: member.cli(*to_async, "--dry-run").returncode == 0, "a healthy shard")
         self.ok(member.cli(*to_async, "--yes"))
         member.kill()
-        member.start().proxy.wait_until_ready()
+        member.start().wait_until_caught_up()
         self.assertEqual([one.get("unacknowledged") for one in pool_of(member)["failovers"]["newest"]], [None, True])
         self.assertIn(f"loss {second} (restart", self.acknowledge_loss(member)["why"])
 

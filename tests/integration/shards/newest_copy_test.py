@@ -5,7 +5,7 @@ import shutil
 
 import harness
 from harness import HOST, QUORATE, free_port, run, slow, wait_until
-from harness.shard_faults import FaultsTest, ask, info
+from harness.shard_faults import FaultsTest, ask, wait_for_logs
 from status.incident_checks import IncidentTest
 
 SNAPSHOTS = "--save", "3600 1"
@@ -18,11 +18,8 @@ class NewestCopy(FaultsTest, IncidentTest):
         it has the fewest keys."""
         (servers,) = shards = self.shard_servers(copies=copies, options=options)
         (member,) = self.found_with_shards(shards, names=[f"m{len(self.proxies)}"])
-        for one in servers:
-            wait_until(
-                lambda: info(one)["aof_rewrite_in_progress"] == info(one)["aof_rewrite_scheduled"] == "0", "a log"
-            )
         self.fill(member)
+        wait_for_logs(*servers)
         for one in servers:
             if options == SNAPSHOTS:
                 self.assertEqual(ask(one, "SAVE"), b"OK")
@@ -31,13 +28,14 @@ class NewestCopy(FaultsTest, IncidentTest):
         self.through(member, "SET", "last", "write")
         if options == SNAPSHOTS:
             self.assertEqual(ask(servers[newest], "SAVE"), b"OK")
+        wait_for_logs(servers[newest])
         member.kill()
         for one in servers:
             one.kill()
             if one is not servers[newest]:
                 shutil.rmtree(one.folder)
                 shutil.move(one.folder + ".old", one.folder)
-        member.start()
+        member.start().wait_until_caught_up()
         return member, servers
 
     def recover(self, member, *words):

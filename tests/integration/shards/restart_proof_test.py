@@ -7,7 +7,7 @@ import shutil
 import harness
 from harness import slow, wait_until
 from harness.resp import Error, Resp
-from harness.shard_faults import ask, view_at
+from harness.shard_faults import ask, view_at, wait_for_logs
 from shards.losses import LossesTest
 
 SEQUENCE = "~q:seq"
@@ -28,6 +28,7 @@ class SequenceTest(LossesTest):
         self.first = self.members[0]
         self.wait_for_sequence()
         self.fill(self.first)
+        wait_for_logs(*self.servers)
 
     def wait_for_sequence(self):
         wait_until(lambda: all(sequence_at(one) >= FIRST for one in self.servers), "the sequence number")

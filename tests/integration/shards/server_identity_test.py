@@ -7,7 +7,7 @@ import time
 import harness
 from harness import HOST, QUORATE, free_port, run, slow, wait_until
 from harness.resp import Error, Resp
-from harness.shard_faults import VIEW, ask, busy, info, restart_empty
+from harness.shard_faults import VIEW, ask, busy, info, restart_empty, wait_for_logs
 from memcached.cache_client import Cache
 from shards.identities import KEYS, IdentityTest, exchange_files, keys_at, stop
 
@@ -22,6 +22,7 @@ class Shards(IdentityTest):
         (member,) = self.found_with_shards(shards, consistency, busy_timeout="200ms")
         self.write_keys(member)
         wait_until(lambda: keys_at(b, d) == set(KEYS), "the copies")
+        wait_for_logs(b, d)
         stop(a, b, c, d)
         exchange_files(b, c)
         for server in (a, b, c, d):
@@ -37,6 +38,7 @@ class Shards(IdentityTest):
         self.write_keys(member)
         ask(a, "MSET", *range(400))
         time.sleep(1.5)  # for a poll of the sizes
+        wait_for_logs(b, d)
         stop(a, b, c, d)
         exchange_files(a, c)
         for server in (a, b, c, d):
@@ -307,7 +309,7 @@ class Shards(IdentityTest):
         (member,) = self.found_with_shards(shards)
         self.write_keys(member)
         wait_until(lambda: self.through(member, "SET", KEYS[0], KEYS[0]) and ask(stale, "GET", SEQUENCE), "a number")
-        wait_until(lambda: info(stale)["aof_rewrite_in_progress"] == "0", "the file")
+        wait_for_logs(stale)
         self.lose_cluster(member)
         stop(stale)
         # The last write of a proxy, which leaves the newer file with fewer keys.

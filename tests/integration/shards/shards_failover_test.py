@@ -2,7 +2,17 @@
 
 import harness
 from harness import run, slow, wait_until
-from harness.shard_faults import VIEW, FaultsTest, ask, info, mark_with_view, restart_empty, setting, view_at
+from harness.shard_faults import (
+    VIEW,
+    FaultsTest,
+    ask,
+    info,
+    mark_with_view,
+    restart_empty,
+    setting,
+    view_at,
+    wait_for_logs,
+)
 
 
 class Failing(FaultsTest):
@@ -219,7 +229,7 @@ class Restarting(FaultsTest):
             with self.subTest(options):
                 primary, replica = self.shard_server(), self.shard_server(*options)
                 (member,) = self.found_with_shards([[primary, replica]], "async", [f"a{len(options)}"])
-                wait_until(lambda: info(replica)["aof_rewrite_in_progress"] == "0", "the file")
+                wait_for_logs(replica)
                 self.assertEqual(ask(primary, "SAVE"), b"OK")
                 self.fill(member)
                 wait_until(lambda: ask(replica, "GET", "k99"), "the keys to be copied")
@@ -239,7 +249,7 @@ class Restarting(FaultsTest):
             with self.subTest(options):
                 primary, replica = self.shard_server(), self.shard_server(*options)
                 (member,) = self.found_with_shards([[primary, replica]], mode, [f"a{len(options)}"])
-                wait_until(lambda: info(replica)["aof_rewrite_in_progress"] == "0", "the file")
+                wait_for_logs(replica)
                 self.fill(member)
                 wait_until(lambda: ask(replica, "GET", "k99"), "the keys to be copied")
                 self.assertEqual(ask(replica, "SAVE"), b"OK")

@@ -232,7 +232,7 @@ class InQuorumPool(IncidentTest):
         )
         for member in members:
             self.wait_until_well(member.proxy)
-            wait_until(lambda one=member: one.proxy.events("caught up"), "the start to end")
+            member.wait_until_caught_up()
         began = self.timeline(members[0].proxy)["now_ms"]
         servers[0].kill()
         for member in members:
