@@ -27,6 +27,13 @@ bool shows_mark_soon(const ShardServers& servers, cluster::BackendSerial backend
 
 }  // namespace
 
+bool Election::is_outdated(const ShardServers& servers) const {
+  return servers.backends() != backends_ || servers.shard().given_up.size() > given_up_ ||
+         std::ranges::any_of(backends_, [&](cluster::BackendSerial one) {
+           return servers.poll_status(one).restarted > began_;
+         });
+}
+
 bool Election::has_time(const ShardServers& servers) const {
   return servers.now() - began_at_ < kChoosingTime;
 }

@@ -26,10 +26,9 @@ class Election {
 
   /// Only later polls count. Returns 0 if no search runs.
   LogicalTime began() const { return began_; }
-  /// Returns true if an operator has added or given up a server since then. It may answer now.
-  bool is_outdated(const ShardServers& servers) const {
-    return servers.backends() != backends_ || servers.shard().given_up.size() > given_up_;
-  }
+  /// Returns true if an operator has added or given up a server since then: it may answer now. The
+  /// same holds if a server has restarted: it may have swapped its address with another one.
+  bool is_outdated(const ShardServers& servers) const;
   /// Returns true while the search waits for servers that are merely slow.
   bool has_time(const ShardServers& servers) const;
   /// Returns false while a server may still show better data than those that have answered.

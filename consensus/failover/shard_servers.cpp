@@ -201,8 +201,10 @@ cluster::BackendSerial ShardServers::on_poll_reply(LogicalTime request, ServerSt
   if (found == entries_.end()) return {};
   Entry& entry = found->second;
   PollStatus& poll_status = entry.poll_status;
-  if (server_state.run_id != poll_status.run_id)
-    poll_status = {.run_id = server_state.run_id, .moved_at = now};
+  if (server_state.run_id != poll_status.run_id) {
+    const LogicalTime restarted = poll_status.run_id.empty() ? 0 : tick();
+    poll_status = {.run_id = server_state.run_id, .restarted = restarted, .moved_at = now};
+  }
   if (std::exchange(poll_status.offset, server_state.offset) != server_state.offset)
     poll_status.moved_at = now;
   if (server_state.is_linked) poll_status.linked_offset = server_state.offset;

@@ -41,12 +41,13 @@ struct PollStatus {
   base::Instant asked_at{};
   base::Instant answered_at{};
 
-  std::string run_id;                        ///< of the last answered poll, however old
-  uint64_t offset = 0;                       ///< likewise
-  cluster::Claim claim{};                    ///< likewise
-  uint64_t linked_offset = 0;                ///< the last offset of this process with its link up
-  base::Instant moved_at{};                  ///< when `offset` was first seen
-  base::Instant silent_from = base::kNever;  ///< when the oldest unanswered poll began
+  std::string run_id;          ///< of the last answered poll, however old
+  LogicalTime restarted = 0;   ///< when a poll first showed that process in place of another one
+  uint64_t offset = 0;         ///< of the last answered poll
+  cluster::Claim claim{};      ///< likewise
+  uint64_t linked_offset = 0;  ///< the last offset of this process with its link up
+  base::Instant moved_at{};    ///< when `offset` was first seen
+  base::Instant silent_from = base::kNever;     ///< when the oldest unanswered poll began
   base::Instant switching_from = base::kNever;  ///< since when is_switching_over is seen
 
   std::string refusal;  ///< the error of a recent command, or empty
