@@ -11,17 +11,17 @@ add_test(NAME simulation/shards/search COMMAND shards_simulation --search --runs
 # Each of these seeds reaches the case of a former defect, which is too rare for `make test`.
 
 # An operator's REPLICAOF NO ONE opened a former primary before it was fenced.
-quorate_seed_test(shards detached_before_fence 32 --mix operators)
+quorate_seed_test(shards detached_before_fence 5 --mix operators)
 # The same defect began when that server joined as a replica, and no longer refused writes.
-quorate_seed_test(shards joined_before_fence 13 --mix operators)
+quorate_seed_test(shards joined_before_fence 173 --mix operators)
 # A primary that an operator had named was replaced before its promotion, and was not fenced.
-quorate_seed_test(shards named_primary_given_up 2 --mix operators)
+quorate_seed_test(shards named_primary_given_up 99 --mix operators)
 # The target of a switchover was promoted, although the FAILOVER of the primary could still fail.
-quorate_seed_test(shards target_detached_in_switchover 45 --mix drains)
+quorate_seed_test(shards target_detached_in_switchover 176 --mix drains)
 # A former primary ran the writes that it had held, when its FAILOVER failed.
-quorate_seed_test(shards held_writes_after_switchover 232 --mix drains)
+quorate_seed_test(shards held_writes_after_switchover 226 --mix drains)
 # Two servers swapped their addresses while the shard opened, and the empty one became the primary.
-quorate_seed_test(shards swap_while_opening 468)
+quorate_seed_test(shards swap_while_opening 122)
 
 add_test(NAME simulation/shards/version_3
          COMMAND shards_simulation --seeds ${again} --version 3 --allow-zero)
