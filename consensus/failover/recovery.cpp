@@ -1,11 +1,11 @@
 #include "consensus/failover/recovery.h"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 #include "consensus/cluster/failover_mutation.h"
 #include "consensus/failover/admission.h"
+#include "consensus/failover/data_order.h"
 #include "consensus/failover/managed_servers.h"
 #include "consensus/failover/mark_judgment.h"
 #include "consensus/failover/promotion.h"
@@ -20,8 +20,8 @@ struct Survivor {
   cluster::BackendSerial backend{};
   const ServerState* seen = nullptr;
   uint32_t view = 0;
-  bool is_running_copy =
-      false;  ///< the process was in sync as far as the map knows, and still runs
+  bool is_running_copy = false;  ///< the process was in sync by the map, and still runs
+  bool is_primary = false;       ///< by the map, too
 };
 
 bool has_newer_writes(const Survivor& one, const Survivor& other) {
@@ -31,12 +31,10 @@ bool has_newer_writes(const Survivor& one, const Survivor& other) {
   const cluster::StreamEnd own = end_of_writes(*one.seen);
   const cluster::StreamEnd others = end_of_writes(*other.seen);
   if (own.replid == others.replid && own.offset != others.offset) return own.offset > others.offset;
-  const auto rank = [](const Survivor& survivor) {
-    return std::tuple(survivor.view,
-                      std::max(survivor.seen->sequence, survivor.seen->partial_sequence),
-                      survivor.is_running_copy);
-  };
-  return rank(one) > rank(other);
+  if (one.view != other.view) return one.view > other.view;
+  if (const int order = compare_sequences(*one.seen, *other.seen)) return order > 0;
+  return std::pair(one.is_running_copy, one.is_primary) >
+         std::pair(other.is_running_copy, other.is_primary);
 }
 
 /// Returns no server unless `seen` has the shard's data, and may be promoted.
@@ -49,7 +47,7 @@ Survivor survivor_at(const ShardServers& servers, cluster::BackendSerial backend
   const uint32_t reached = shard.is_in_sync_set(backend) ? shard.recovery.known_view : shard.since;
   const uint32_t view_by_stream = shares_history(shard, seen) ? reached : 0;
   if (backend == shard.primary.backend && servers.sound_primary() != nullptr)
-    return {backend, &seen, view != 0 ? view : view_by_stream, true};
+    return {backend, &seen, view != 0 ? view : view_by_stream, true, true};
   const cluster::ManagedServer* known = shard.find_managed(backend);
   const bool is_same_process = known != nullptr && known->server.run_id == seen.run_id;
   const bool was_in_sync = is_same_process && shard.is_in_sync_set(backend);

@@ -203,7 +203,9 @@ cluster::Shard with_rollback(const ShardServers& servers, const DataOrder& order
                              cluster::BackendSerial backend, LogicalTime began) {
   const cluster::Shard& shard = servers.shard();
   const ServerState& best = *servers.seen(backend);
-  const bool is_diverged = has_diverged(shard, backend);
+  // The map has forgotten whether a server had diverged before it was removed and added again.
+  const bool is_diverged = has_diverged(shard, backend) ||
+                           (shard.find_managed(backend) == nullptr && best.apply_errors != 0);
   const uint32_t view = view_reached(servers, backend, began);
   const bool has_sequence = shard.mark_key && view == best.view;
   const bool has_log = order.has_log({backend, best});

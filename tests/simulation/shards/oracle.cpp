@@ -4,6 +4,13 @@
 
 namespace quorate::shard_simulation {
 
+Elements Oracle::without_later_losses(Elements before, Instant began) const {
+  for (const auto& [when, lost] : losses_) {
+    if (when >= began) before &= ~lost;
+  }
+  return before;
+}
+
 void Oracle::judge_reply(uint32_t since, const Elements& before, const Elements& reply) {
   if (!has_guarantee_ || since < judged_from_) return;
   if (!includes(reply, before & shown_)) {
@@ -76,6 +83,7 @@ void Oracle::note_cover(bool is_covered, uint32_t since, const Server& primary) 
   } else if (!has_guarantee_ && since > broken_in_) {
     has_guarantee_ = true;
     judged_from_ = since;
+    losses_.emplace_back(scheduler_.now(), shown_ & ~primary.elements());
     shown_ &= primary.elements();
   }
 }

@@ -18,6 +18,7 @@
 
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"
@@ -31,6 +32,8 @@ class Oracle {
 
   /// Returns what a command that begins now must find.
   const Elements& shown() const { return shown_; }
+  /// A write that was lost after a command began may be sent again, and run after that command.
+  Elements without_later_losses(Elements before, Instant began) const;
   /// `since` names the primary term under which the command was sent.
   void judge_reply(uint32_t since, const Elements& before, const Elements& reply);
   /// The same for a read below min_copies, in the present primary term.
@@ -72,7 +75,8 @@ class Oracle {
   Elements unrecorded_;
   Elements admitted_;
   Elements resent_;
-  std::map<std::string, Elements> written_at_;  // by run_id
+  std::map<std::string, Elements> written_at_;        // by run_id
+  std::vector<std::pair<Instant, Elements>> losses_;  // at each return of the guarantee
   bool has_guarantee_ = true;
   uint32_t broken_in_ = 0;    // the last primary term without the guarantee
   uint32_t judged_from_ = 0;  // the first primary term after it

@@ -93,7 +93,13 @@ void World::fail_power() {
     // A release that was installed takes effect now, and a server with an older one cannot join.
     const bool can_join =
         !site_.primary().has_diverged() && std::ranges::all_of(in_sync, [&](const Server* one) {
-          return one->release() >= site_.primary().release() && !is_protected[one->number()];
+          // The two oldest rollbacks may just have been merged, with the views between them.
+          const auto& rollbacks = shard_in(site_.map).rollbacks;
+          const bool is_merged = rollbacks.size() == cluster::kRollbacksKept &&
+                                 one->view() > rollbacks[0].to_view &&
+                                 one->view() <= rollbacks[0].from_view;
+          return one->release() >= site_.primary().release() && !is_protected[one->number()] &&
+                 !is_merged;
         });
     for (Duration left = 30s; was_healthy && can_join && has_order && flaw() != nullptr;
          left -= 50ms) {

@@ -409,10 +409,11 @@ void Proxy::answer(const Command& command) {
                  command.element ? "write" : "read", command.element.value_or(0),
                  command.reply->count(), shard_in(plan_).index);
   if (site_.may_be_deceived(shard_in(plan_))) return;
+  const Elements before = site_.oracle.without_later_losses(command.before, command.began);
   if (!tracker_.holds_writes()) {
-    site_.oracle.judge_reply(command.since, command.before, *command.reply);
+    site_.oracle.judge_reply(command.since, before, *command.reply);
   } else if (command.since == shard_in(site_.map).since) {
-    site_.oracle.judge_early_read(command.since, command.before, *command.reply);
+    site_.oracle.judge_early_read(command.since, before, *command.reply);
   }
   if (command.element) {
     site_.check_copies(plan_, *command.element);

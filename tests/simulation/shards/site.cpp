@@ -154,7 +154,7 @@ void Site::check_empty_start(const cluster::Shard& next) {
     }
     const Server& server = server_of(map, serial);
     if (server.process() == 0 && server.appends() && server.saved_elements()[kOriginalKeys] &&
-        !has_given_up_file(server)) {
+        !has_given_up_file(server) && !server.saved_mark().is_forged) {
       scheduler.violate("the shard begins empty, although a stopped server has its data in a file");
     }
   }

@@ -94,6 +94,14 @@ TEST_CASE_FIXTURE(RecoveredShard, "a running copy without a mark beats an older 
   CHECK(shard().primary.backend == kB);
 }
 
+TEST_CASE_FIXTURE(RecoveredShard, "a sequence number does not beat a primary that has none") {
+  b.sequence = cluster::kFirstSequence + 1;
+  b.is_replica = b.is_linked = false;
+  b.replid = "of b";
+  recover();
+  CHECK(shard().primary.backend == kA);
+}
+
 TEST_CASE_FIXTURE(RecoveredShard, "a chosen server is not promoted with other data") {
   lose_primary();
   refusals[kB] = Detach{};

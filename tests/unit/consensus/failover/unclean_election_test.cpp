@@ -287,6 +287,18 @@ TEST_CASE_FIXTURE(PoweredShard, "no file replaces a whole copy while a server ha
   check_report(kB, "replica-priority is 0");
 }
 
+TEST_CASE_FIXTURE(PoweredShard, "a server that is added again may have skipped commands") {
+  shard().replicas.clear();
+  std::erase_if(shard().managed, [](const auto& one) { return one.server.backend == kB; });
+  b.is_replica = b.is_linked = false;
+  b.apply_errors = 1;
+  b.sequence += 20;
+  misses.erase(kB);
+  boot(kA, 10, 9);
+  REQUIRE(shard().primary.backend == kB);
+  CHECK(is_protected(kA));
+}
+
 TEST_CASE_FIXTURE(PoweredShard, "a second choice does not take the view of the first") {
   const uint32_t view = shard().view;
   shard().replicas.clear();
