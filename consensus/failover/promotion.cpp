@@ -81,11 +81,20 @@ bool has_forgotten_primary_term(const ShardServers& servers) {
 /// or 0. Two servers with different data must not show the same view.
 uint32_t view_of_other_promotion(const ShardServers& servers, cluster::BackendSerial chosen) {
   const cluster::Shard& shard = servers.shard();
-  const bool may_have = std::ranges::any_of(shard.replicas, [&](const cluster::ShardReplica& one) {
-    const ServerState* seen = servers.seen(one.server.backend);
-    return one.server.backend != chosen && is_candidate(one) &&
-           (seen == nullptr || !seen->is_replica || seen->run_id != one.server.run_id);
-  });
+  const auto may_be_promoted = [&](const cluster::ShardServer& one) {
+    const ServerState* seen = servers.seen(one.backend);
+    return one.backend != chosen &&
+           (seen == nullptr || !seen->is_replica || seen->run_id != one.run_id);
+  };
+  const auto is_candidate_with_view = [&](const cluster::ShardReplica& one) {
+    return is_candidate(one) && may_be_promoted(one.server);
+  };
+  const auto is_removed_with_view = [&](const cluster::ManagedServer& one) {
+    return servers.state_of(one.server.backend) == cluster::BackendState::kRemoved &&
+           may_be_promoted(one.server);
+  };
+  const bool may_have = std::ranges::any_of(shard.replicas, is_candidate_with_view) ||
+                        std::ranges::any_of(shard.managed, is_removed_with_view);
   return may_have && shard.sequence_since != 0 ? shard.view + 1 : 0;
 }
 

@@ -248,6 +248,14 @@ cluster::Shard with_rollback(const ShardServers& servers, const DataOrder& order
       add_unverified(next, other);
     }
   }
+  // If two servers have swapped their addresses, the primary's now has the unverified keys.
+  const ServerState* former = servers.seen(shard.primary.backend, began);
+  if (shard.mark_key && backend != shard.primary.backend && former != nullptr &&
+      former->keys != 0 && former->run_id != shard.primary.run_id &&
+      (shard.find_managed(backend) == nullptr ||
+       std::ranges::count(shard.unverified, backend) != 0)) {
+    add_unverified(next, shard.primary.backend);
+  }
   note_rollback(next, {shard.view, view, best.keys, has_sequence ? best.sequence : 0,
                        has_sequence && best.appends && !best.has_new_log});
   return next;

@@ -308,8 +308,9 @@ void Proxy::begin_deadly(std::optional<size_t> element, const Harm& harm) {
 void Proxy::send(std::optional<size_t> element, Instant began, const Elements& before,
                  const Harm& harm) {
   const bool waits = pool_in(plan_).spec.consistency == cluster::Consistency::kAll;
-  Command& command = commands_.emplace_back(Command{
-      ++numbers_, element, waits, scheduler_.one_in(4), shard_in(plan_).since, began, before});
+  Command& command =
+      commands_.emplace_back(Command{++numbers_, element, waits, scheduler_.one_in(4),
+                                     shard_in(plan_).since, shard_in(plan_).view, began, before});
   command.sent_at = scheduler_.now();
   command.harm = harm;
   const bool has_markers = waits && element;
@@ -408,7 +409,7 @@ void Proxy::answer(const Command& command) {
   scheduler_.say("proxy %zu answers %s %zu with %zu elements, under map %u", number_,
                  command.element ? "write" : "read", command.element.value_or(0),
                  command.reply->count(), shard_in(plan_).index);
-  if (site_.may_be_deceived(shard_in(plan_))) return;
+  if (site_.may_be_deceived(shard_in(plan_).view)) return;
   const Elements before = site_.oracle.without_later_losses(command.before, command.began);
   if (!tracker_.holds_writes()) {
     site_.oracle.judge_reply(command.since, before, *command.reply);
@@ -431,7 +432,7 @@ void Proxy::release() {
       // A settled write of the former primary lies before the first mark of this primary term.
       site_.note_position(*command.element,
                           std::max(sequence_.written(), {shard_in(plan_).since, 0}),
-                          shard_in(plan_));
+                          shard_in(plan_), command.view);
     }
     command.reply ? answer(command) : scheduler_.count(kUnknownEnds);
     return true;

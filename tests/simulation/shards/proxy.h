@@ -55,6 +55,7 @@ class Proxy {
     bool waits;
     bool is_on_side_link;  // its reply belongs to the next round that is sent after the reply
     uint32_t since;
+    uint32_t view;  // of the plan under which it was sent
     Instant began;
     Elements before;
     std::optional<Elements> reply{};

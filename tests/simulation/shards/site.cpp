@@ -111,13 +111,20 @@ void Site::check_replicas(const Map& next) {
   const Server& primary = server_of(next, shard.primary.backend);
   for (const Server* server : servers) {
     const cluster::Backend* backend = backend_of(*server);
+    const bool is_eligible =
+        backend != nullptr && std::ranges::count(shard_in(map).eligible, backend->serial,
+                                                 &cluster::ShardServer::backend) != 0;
     if (!server->has_saved_password()) {
-      forgotten_files_.erase(server);
+      // An eligible server that is needed in the middle of its join can still save the password.
+      const failover::ServerConfig settings = server->poll().settings;
+      if (!settings.is_ours || settings.is_locked) {
+        forgotten_files_.erase(server);
+      } else if (is_eligible) {
+        forgotten_files_.insert(server);
+      }
     } else if (backend == nullptr || shard_in(map).find_managed(backend->serial) == nullptr ||
                shard_in(map).is_recovering() || !server->poll().settings.is_ours ||
-               std::ranges::count(lost_passwords_, server->saved_password()) != 0 ||
-               std::ranges::count(shard_in(map).eligible, backend->serial,
-                                  &cluster::ShardServer::backend) != 0) {
+               std::ranges::count(lost_passwords_, server->saved_password()) != 0 || is_eligible) {
       forgotten_files_.insert(server);
     }
   }
@@ -214,9 +221,9 @@ void Site::note_written(const Server& server, size_t element) {
 }
 
 void Site::note_position(size_t element, cluster::WritePosition position,
-                         const cluster::Shard& shard) {
+                         const cluster::Shard& shard, uint32_t view_when_sent) {
   terms_[element] = shard.since;
-  if (shard.sequence_since == 0 || may_be_deceived(shard)) return;
+  if (shard.sequence_since == 0 || may_be_deceived(view_when_sent)) return;
   scheduler.count(kNumberedWrites);
   acknowledged_.push_back({element, shard.since, position});
   // A snapshot may have been taken just before the write.

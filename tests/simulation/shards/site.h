@@ -71,12 +71,13 @@ class Site {
   /// A script has changed the mark.
   void note_forgery() { forged_in_ = shard_in(map).view; }
   /// A forged mark can hide a newer view from a proxy whose plan has this `shard`.
-  bool may_be_deceived(const cluster::Shard& shard) const { return shard.view < forged_in_; }
+  bool may_be_deceived(uint32_t view_of_plan) const { return view_of_plan < forged_in_; }
   /// A proxy with this `plan` acknowledges a write.
   void check_copies(const Map& plan, size_t element);
   void note_written(const Server& server, size_t element);
   /// A proxy with the plan `shard` acknowledges a write, and takes `position` for its last one.
-  void note_position(size_t element, cluster::WritePosition position, const cluster::Shard& shard);
+  void note_position(size_t element, cluster::WritePosition position, const cluster::Shard& shard,
+                     uint32_t view_when_sent);
 
   Scheduler& scheduler;
   Oracle oracle;

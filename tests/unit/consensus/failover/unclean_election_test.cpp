@@ -299,6 +299,27 @@ TEST_CASE_FIXTURE(PoweredShard, "a server that is added again may have skipped c
   CHECK(is_protected(kA));
 }
 
+TEST_CASE_FIXTURE(PoweredShard, "a promotion skips the view that a removed replica may have got") {
+  const cluster::BackendSerial removed{3};
+  shard().managed.push_back({.server = {removed, "c"}, .address = "c:1"});
+  misses = {{kA, Miss::kRefused}, {removed, Miss::kSilent}};
+  const uint32_t view = shard().view;
+  lose_primary();
+  pass(1s);
+  REQUIRE(shard().primary.backend == kB);
+  CHECK(shard().since == view + 2);
+}
+
+TEST_CASE_FIXTURE(PoweredShard,
+                  "unverified keys stay protected if they move to the primary's address") {
+  shard().replicas.clear();
+  boot(kB, 20, 5);
+  shard().unverified = {kB};
+  boot(kA, 10, 9);
+  REQUIRE(shard().primary.backend == kB);
+  CHECK_FALSE(has_got<ReplicaOf>(kA));
+}
+
 TEST_CASE_FIXTURE(PoweredShard, "a second choice does not take the view of the first") {
   const uint32_t view = shard().view;
   shard().replicas.clear();
