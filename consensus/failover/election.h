@@ -17,12 +17,13 @@ inline constexpr const char* kMayHaveNewestData =
 
 class Election {
  public:
-  Election() = default;
-  explicit Election(ShardServers& servers)
-      : began_(servers.tick()),
-        began_at_(servers.now()),
-        backends_(servers.backends()),
-        given_up_(servers.shard().given_up.size()) {}
+  /// Begins the search, or begins it again with new polls.
+  void begin(ShardServers& servers) {
+    began_ = servers.tick();
+    began_at_ = servers.now();
+    backends_ = servers.backends();
+    given_up_ = servers.shard().given_up.size();
+  }
 
   /// Only later polls count. Returns 0 if no search runs.
   LogicalTime began() const { return began_; }

@@ -213,7 +213,7 @@ Promotion::State Promotion::next_state(ShardServers& servers) {
   const bool needs_new_polls =
       is_lost_ && !was_lost && shard.mark_key && std::ranges::none_of(shard.replicas, is_candidate);
   if (election_.began() == 0 || needs_new_polls || election_.is_outdated(servers))
-    election_ = Election(servers);
+    election_.begin(servers);
   if (!shard.is_open()) return State::kOpening;
   if (!is_lost_ || !mutated(cluster::ShardMutation::kRestartedPrimaryStays)) {
     if (const std::optional<State> state = choose_replica(servers)) return *state;

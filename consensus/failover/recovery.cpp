@@ -51,7 +51,8 @@ Survivor survivor_at(const ShardServers& servers, cluster::BackendSerial backend
   const cluster::ManagedServer* known = shard.find_managed(backend);
   const bool is_same_process = known != nullptr && known->server.run_id == seen.run_id;
   const bool was_in_sync = is_same_process && shard.is_in_sync_set(backend);
-  const bool has_data = view != 0 || (is_same_process && view_by_stream != 0 && seen.keys != 0);
+  const bool has_data = view != 0 || (is_same_process && !known->released.is_set &&
+                                      view_by_stream != 0 && seen.keys != 0);
   const bool is_forbidden =
       backend != shard.primary.backend &&
       (refusal_for_promotion(seen) || servers.map().backends.at(backend).by_operator);

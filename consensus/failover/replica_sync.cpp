@@ -102,17 +102,24 @@ bool needs_full_resync(const ShardServers& servers, cluster::BackendSerial backe
 }
 
 /// Servers that restart can swap their addresses. So if a diverged server has restarted, each other
-/// such server may have its file, and needs a full resync.
+/// such server may have its file, and needs a full resync. REQUIRES: the primary is sound.
 void suspect_restarted(const ShardServers& servers, cluster::Shard& next) {
   const auto has_restarted = [&](const cluster::ManagedServer& one) {
     const std::string& run_id = servers.poll_status(one.server.backend).run_id;
-    return !run_id.empty() && run_id != one.server.run_id &&
+    return !run_id.empty() && run_id != one.server.run_id && !one.released.is_set &&
            !next.is_in_sync_set(one.server.backend);
   };
   const bool may_have_swapped = std::ranges::any_of(
       next.managed, [&](const auto& one) { return one.has_diverged && has_restarted(one); });
   for (cluster::ManagedServer& one : next.managed) {
-    if (may_have_swapped && has_restarted(one)) one.has_diverged = true;
+    // Only a join ends the suspicion.
+    const cluster::BackendSerial backend = one.server.backend;
+    const ServerState* seen = servers.seen(backend);
+    if (may_have_swapped && has_restarted(one) &&
+        servers.state_of(backend) != cluster::BackendState::kDraining &&
+        (seen == nullptr || !refusal_of(servers, backend, *seen))) {
+      one.has_diverged = true;
+    }
   }
 }
 

@@ -22,6 +22,13 @@ bool is_primary_named(const cluster::Shard& shard) {
          mutated(cluster::ShardMutation::kRestartedPrimaryStays);
 }
 
+/// The map forgets that a server has diverged if the server is removed and added again.
+bool may_have_diverged(const cluster::Shard& shard, cluster::BackendSerial backend,
+                       const ServerState& seen) {
+  return shard.find_managed(backend) != nullptr ? has_diverged(shard, backend)
+                                                : seen.apply_errors != 0;
+}
+
 /// Only its replica-priority can have kept such a replica from its promotion.
 bool is_whole_copy(const ShardServers& servers, cluster::BackendSerial backend,
                    const ServerState* seen) {
@@ -72,7 +79,9 @@ cluster::BackendSerial newest_copy(const ShardServers& servers, const DataOrder&
   cluster::BackendSerial forbidden = none;
   const auto compare = [&](bool is_last_resort) {
     for (const cluster::BackendSerial other : servers.backends()) {
-      if (seen(other) == nullptr || (has_whole_copy && has_diverged(shard, other))) continue;
+      if (seen(other) == nullptr ||
+          (has_whole_copy && may_have_diverged(shard, other, *seen(other))))
+        continue;
       if (is_comparable_copy(servers, other, *seen(other), is_last_resort) && is_best(other))
         (has_priority(*seen(other)) && !seen(other)->has_sentinel ? best : forbidden) = other;
     }
@@ -203,9 +212,7 @@ cluster::Shard with_rollback(const ShardServers& servers, const DataOrder& order
                              cluster::BackendSerial backend, LogicalTime began) {
   const cluster::Shard& shard = servers.shard();
   const ServerState& best = *servers.seen(backend);
-  // The map has forgotten whether a server had diverged before it was removed and added again.
-  const bool is_diverged = has_diverged(shard, backend) ||
-                           (shard.find_managed(backend) == nullptr && best.apply_errors != 0);
+  const bool is_diverged = may_have_diverged(shard, backend, best);
   const uint32_t view = view_reached(servers, backend, began);
   const bool has_sequence = shard.mark_key && view == best.view;
   const bool has_log = order.has_log({backend, best});
