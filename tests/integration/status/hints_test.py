@@ -272,7 +272,8 @@ class Servers(HintsTest):
     def test_orphaned_keys_are_deleted(self):
         proxy, servers = self.redis_pool(2, **QUICK)
         self.fill(proxy)
-        self.ok(self.cli(proxy, "backend", "weight", servers[0].address, "9", "--yes"))
+        # Half of the other server's keys stay. A server without any own key would look swapped.
+        self.ok(self.cli(proxy, "backend", "weight", servers[0].address, "3", "--yes"))
         self.answers(proxy, [("SET", key, key) for key in KEYS])
         self.obey(self.hint(proxy, "orphans:p", "delete them with --delete"), "--delete")
         self.assert_repaired(proxy)
