@@ -62,6 +62,7 @@ struct CopierResult {
   std::map<size_t, std::string> run_ids{};  ///< kConnect, by node
   std::string client_data{};            ///< belongs to `text`; only the log of the runner gets it
   std::map<size_t, uint64_t> epochs{};  ///< kConnect, by node: what kWriteEpoch has left, or 0
+  cluster::Persistence persistence = cluster::Persistence::kUnknown;  ///< kSave, if it is done
 };
 
 /// The keys that a copier has handled so far.

@@ -254,9 +254,14 @@ std::optional<std::string> MigrationAttempt::weak_target(const cluster::ClusterM
     cluster::Persistence of_all = cluster::Persistence::kUnknown;
     cluster::Persistence of_savers = cluster::Persistence::kUnknown;
     for (const cluster::Backend* server : cluster::servers_of(map, pool_, node.name)) {
-      of_all = std::max(of_all, server->persistence);
+      // The map may not yet know a server that has just started.
+      const auto saved = persistence_at_save_.find(server->serial);
+      const bool is_new = server->persistence == cluster::Persistence::kUnknown &&
+                          saved != persistence_at_save_.end();
+      const cluster::Persistence persistence = is_new ? saved->second : server->persistence;
+      of_all = std::max(of_all, persistence);
       const auto is_it = [&](const Saver& one) { return one.server.backend == server->serial; };
-      if (std::ranges::any_of(savers_, is_it)) of_savers = std::max(of_savers, server->persistence);
+      if (std::ranges::any_of(savers_, is_it)) of_savers = std::max(of_savers, persistence);
     }
     nodes.push_back(
         {cluster::server_of_node(map, pool, node.name)->spec.address, of_all, of_savers});
@@ -321,6 +326,7 @@ const MigrationAttempt::Saver* MigrationAttempt::next_saver() const {
 void MigrationAttempt::on_save(const CopierResult& result) {
   if (result.end == CopierResult::End::kDone) {
     saved_.push_back(saving_.server);
+    persistence_at_save_[saving_.server.backend] = result.persistence;
     show_save({}, {});
   } else {
     show_save(saving_.address, result.text.empty() ? "" : saving_.address + " " + result.text);

@@ -137,6 +137,7 @@ class MigrationAttempt {
 
   std::vector<Saver> savers_;  // the targets, and their replicas of the last wait for replicas
   std::vector<cluster::ShardServer> saved_;
+  std::map<cluster::BackendSerial, cluster::Persistence> persistence_at_save_;
   Saver saving_{};  // of the last task that saves
   std::string save_problem_;
   bool skips_saves_ = false;

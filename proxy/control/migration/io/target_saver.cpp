@@ -31,7 +31,7 @@ CopierResult TargetSaver::save(const CopierTask& task, keys::Keyspace& server) {
     if (action == kRestarted) return {CopierResult::End::kNotYet, "has restarted"};
     if (action == kDone) {
       barrier_.reset();
-      return {};
+      return {.persistence = persistence};
     }
     if (action == kSend) {
       const wire::RespTree reply = server.ask(0, {std::string(barrier_->command())});

@@ -52,7 +52,7 @@ struct WeakTargetScene {
       const auto output = attempt.advance(map, pool_in(map), now);
       if (output.proposal) attempt.on_outcome(group::Done{.epoch = attempt.epoch()}, now);
       if (!output.task) continue;
-      attempt.on_result({}, now);
+      attempt.on_result({.persistence = at_server}, now);
       if (output.task->step == control::CopierStep::kSave) ++saves;
       if (output.task->step == step) return true;
     }
@@ -63,6 +63,7 @@ struct WeakTargetScene {
   MigrationProgress progress;
   base::Instant now{};
   int saves = 0;
+  Persistence at_server = Persistence::kUnknown;  ///< what a save finds
 };
 
 TEST_CASE("a replica that does not save is not the persistence of a target") {
@@ -74,6 +75,15 @@ TEST_CASE("a replica that does not save is not the persistence of a target") {
   control::MigrationAttempt attempt(scene.map, pool_in(scene.map), kRunner, scene.progress);
   CHECK_FALSE(scene.reaches(attempt, control::CopierStep::kSave));
   CHECK(scene.progress.problem.starts_with("the target b:1 (no persistence) persists less"));
+}
+
+TEST_CASE("a target that the map does not know yet is judged by its save") {
+  WeakTargetScene scene;
+  scene.backend("b").persistence = Persistence::kUnknown;
+  scene.at_server = Persistence::kSnapshots;
+  control::MigrationAttempt attempt(scene.map, pool_in(scene.map), kRunner, scene.progress);
+  CHECK_FALSE(scene.reaches(attempt, control::CopierStep::kAwaitProxies));
+  CHECK(scene.progress.problem.starts_with("the target b:1 (snapshots) persists less"));
 }
 
 TEST_CASE("version 3 waits for no save, because it has no way to go on without one") {
