@@ -197,11 +197,14 @@ void PathRun::kill(Server& server, Instant until, bool with_file) {
 void PathRun::fail_power(Server& newest, Instant until) {
   const cluster::Shard& shard = shard_in(site_.map);
   newest.save();
-  if (shard.is_open() && !shard.is_fencing && site_.mode() == Consistency::kAll &&
-      site_.oracle.has_guarantee() && shard.is_in_sync_set(site_.backend_of(newest)->serial) &&
-      !newest.has_log_without_mark() && std::ranges::all_of(site_.servers, [](const Server* one) {
-        return one->uncounted_view() == 0;
-      })) {
+  // Like a log without a mark, such a snapshot shows neither a view nor the shard's stream.
+  const bool is_detached_without_mark =
+      newest.saved_view() == 0 && !newest.is_replica() && &newest != &site_.primary();
+  if (!is_detached_without_mark && shard.is_open() && !shard.is_fencing &&
+      site_.mode() == Consistency::kAll && site_.oracle.has_guarantee() &&
+      shard.is_in_sync_set(site_.backend_of(newest)->serial) && !newest.has_log_without_mark() &&
+      std::ranges::all_of(site_.servers,
+                          [](const Server* one) { return one->uncounted_view() == 0; })) {
     durable_ =
         site_.counted_in_file(newest) & site_.primary().elements() & site_.oracle.acknowledged();
   }
