@@ -60,7 +60,7 @@ bool Election::has_seen_all(ShardServers& servers) const {
   return has_seen;
 }
 
-bool Election::claim_view(ShardServers& servers, const cluster::ShardServer& choice) {
+bool Election::reserve_view(ShardServers& servers, const cluster::ShardServer& choice) {
   const cluster::Shard& shard = servers.shard();
   if (std::exchange(choice_, choice) != choice && shard.has_pending_rollback() && shard.mark_key &&
       servers.seen(choice.backend)->view <= shard.view) {

@@ -37,7 +37,7 @@ class Election {
 
   /// Returns true if no earlier choice of an unclean election can have got the next view. Otherwise
   /// it proposes to skip that view, because two servers with different data must not show the same.
-  bool claim_view(ShardServers& servers, const cluster::ShardServer& choice);
+  bool reserve_view(ShardServers& servers, const cluster::ShardServer& choice);
 
   /// Tells the operator why the shard has no primary. `words` continue the server's name.
   void block(cluster::BackendSerial backend, std::string words) {

@@ -103,7 +103,7 @@ bool needs_full_resync(const ShardServers& servers, cluster::BackendSerial backe
 
 /// Servers that restart can swap their addresses. So if a diverged server has restarted, each other
 /// such server may have its file, and needs a full resync. REQUIRES: the primary is sound.
-void suspect_restarted(const ShardServers& servers, cluster::Shard& next) {
+void require_full_resyncs(const ShardServers& servers, cluster::Shard& next) {
   const auto has_restarted = [&](const cluster::ManagedServer& one) {
     const std::string& run_id = servers.poll_status(one.server.backend).run_id;
     return !run_id.empty() && run_id != one.server.run_id && !one.released.is_set &&
@@ -112,7 +112,7 @@ void suspect_restarted(const ShardServers& servers, cluster::Shard& next) {
   const bool may_have_swapped = std::ranges::any_of(
       next.managed, [&](const auto& one) { return one.has_diverged && has_restarted(one); });
   for (cluster::ManagedServer& one : next.managed) {
-    // Only a join ends the suspicion.
+    // Only a join clears this flag.
     const cluster::BackendSerial backend = one.server.backend;
     const ServerState* seen = servers.seen(backend);
     if (may_have_swapped && has_restarted(one) &&
@@ -236,7 +236,7 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
   }
   next.replicas.push_back({.server = {first, servers.seen(first)->run_id},
                            .is_promotable = !refusal_for_promotion(*servers.seen(first))});
-  suspect_restarted(servers, next);
+  require_full_resyncs(servers, next);
   begin_managing(servers, next, first, *servers.seen(first));
   note_rewrites(next, first, *servers.seen(first));
   if (needs_full_resync(servers, first, *servers.seen(first)))

@@ -293,7 +293,7 @@ void elect_unclean(ShardServers& servers, Election& election, bool is_demoted) {
   const ServerState& best = *servers.seen(backend);
   if (best.is_replica && best.has_sentinel) return election.block(backend, *refusal_for_role(best));
   if (!is_primary_named(shard) && waits_for_other_copies(servers, backend, election)) return;
-  if (!election.claim_view(servers, {backend, best.run_id})) return;
+  if (!election.reserve_view(servers, {backend, best.run_id})) return;
   // This is recorded first, because the next command overwrites the view that the data has.
   cluster::Shard next = with_rollback(servers, order, backend, election.began());
   if (next != shard) return servers.propose(std::move(next));
