@@ -23,19 +23,8 @@ size_t place_of_flag(const wire::TextRequest& request, std::string_view start) {
   return 0;
 }
 
-/// Returns the command's name if the server would have to look into the stored value.
-std::string_view refused_name(const wire::TextRequest& request, const relay::ListedKey& key) {
-  switch (request.verb) {
-    case TextVerb::kAppend: return "append";
-    case TextVerb::kPrepend: return "prepend";
-    case TextVerb::kIncr: return key.encrypt ? "incr" : "";
-    case TextVerb::kDecr: return key.encrypt ? "decr" : "";
-    case TextVerb::kMetaArithmetic: return key.encrypt ? "ma" : "";
-    case TextVerb::kMetaSet:
-      if (place_of_flag(request, "MA") != 0) return "ms MA";
-      return place_of_flag(request, "MP") != 0 ? "ms MP" : "";
-    default: return {};
-  }
+cluster::Feature feature_of(const relay::ListedKey& key) {
+  return key.encrypt ? cluster::Feature::kEncrypt : cluster::Feature::kCompress;
 }
 
 /// Returns true for a value that `incr` accepts: a number, and any text after a blank or a NUL.
@@ -46,6 +35,32 @@ bool begins_with_number(std::string_view value) {
 }
 
 }  // namespace
+
+std::string_view refused_by_codec(const wire::TextRequest& request, cluster::Feature feature) {
+  const bool is_encrypted = feature == cluster::Feature::kEncrypt;
+  switch (request.verb) {
+    case TextVerb::kAppend: return "append";
+    case TextVerb::kPrepend: return "prepend";
+    case TextVerb::kIncr: return is_encrypted ? "incr" : "";
+    case TextVerb::kDecr: return is_encrypted ? "decr" : "";
+    case TextVerb::kMetaArithmetic: return is_encrypted ? "ma" : "";
+    case TextVerb::kMetaSet:
+      if (place_of_flag(request, "MA") != 0) return "ms MA";
+      return place_of_flag(request, "MP") != 0 ? "ms MP" : "";
+    default: return {};
+  }
+}
+
+std::string_view refused_by_codec(const wire::BinaryRequest& request, cluster::Feature feature) {
+  const bool is_encrypted = feature == cluster::Feature::kEncrypt;
+  switch (request.loud) {
+    case wire::BinaryOpcode::kAppend: return "append";
+    case wire::BinaryOpcode::kPrepend: return "prepend";
+    case wire::BinaryOpcode::kIncrement: return is_encrypted ? "incr" : "";
+    case wire::BinaryOpcode::kDecrement: return is_encrypted ? "decr" : "";
+    default: return {};
+  }
+}
 
 // --- text and meta ---
 
@@ -59,7 +74,7 @@ void CodecFilter::change(wire::TextRequest& request, std::optional<link::ClientL
                              request.verb == TextVerb::kMetaArithmetic;
   if (!serves(key, wire::is_storage(request.verb) || is_arithmetic)) return;
   if (!key.has_policy() && !exceeded) return;
-  if (const std::string_view name = refused_name(request, key); !name.empty())
+  if (const std::string_view name = refused_by_codec(request, feature_of(key)); !name.empty())
     return refuse_command(name, key);
   if (request.verb == TextVerb::kMetaGet || request.verb == TextVerb::kMetaSet) {
     // The changed line is longer, and a server closes the connection after too long a line.
@@ -153,6 +168,8 @@ void CodecFilter::change(wire::BinaryRequest& request, std::optional<link::Clien
   constexpr std::array kStoring{kSet, kAdd, kReplace, kAppend, kPrepend, kIncrement, kDecrement};
   if (!serves(key, std::ranges::count(kStoring, request.loud) != 0)) return;
   if (!key.has_policy() && !exceeded) return;
+  if (const std::string_view name = refused_by_codec(request, feature_of(key)); !name.empty())
+    return refuse_command(name, key);
   switch (request.loud) {
     case kGet:
     case kGetK:
@@ -160,12 +177,6 @@ void CodecFilter::change(wire::BinaryRequest& request, std::optional<link::Clien
     case kGatK:
       hooked_.may_stream = !key.is_strict();
       return note_key(HookedRequest::Kind::kBinaryGet, key, request.key);
-    case kAppend: return refuse_command("append", key);
-    case kPrepend: return refuse_command("prepend", key);
-    case kIncrement:
-    case kDecrement:
-      if (key.encrypt) refuse_command(request.loud == kIncrement ? "incr" : "decr", key);
-      return;
     case kSet:
     case kAdd:
     case kReplace: break;

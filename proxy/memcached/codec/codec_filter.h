@@ -19,6 +19,11 @@
 
 namespace quorate::memcached {
 
+/// Returns the command's name if it is refused on a key with this feature, because the server would
+/// have to look into the stored value. Otherwise the name is empty. Pure, and without allocation.
+std::string_view refused_by_codec(const wire::TextRequest& request, cluster::Feature feature);
+std::string_view refused_by_codec(const wire::BinaryRequest& request, cluster::Feature feature);
+
 class CodecFilter {
  public:
   explicit CodecFilter(relay::Core& relay) : relay_(relay), decoder_(relay) {}

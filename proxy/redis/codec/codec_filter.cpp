@@ -1,17 +1,15 @@
 #include "proxy/redis/codec/codec_filter.h"
 
-#include <algorithm>
-#include <array>
 #include <cstdint>
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
 #include "consensus/cluster/key_policies.h"
+#include "proxy/redis/codec/codec_classes.h"
 #include "proxy/redis/filters/command_hooks.h"
 
 namespace quorate::redis {
 
-using wire::AclCategory;
 using wire::RedisCommand;
 
 namespace {
@@ -26,118 +24,15 @@ std::string refusal_under(const Command& command, cluster::KeyPolicy policy,
       .append(policy.setting());
 }
 
-/// Returns true if a server has described the command. Such a description may be a lie.
-bool is_learned(const Command& command) {
-  const wire::CommandSpec& spec = command.spec;
-  const auto id = static_cast<size_t>(spec.id);
-  if (id < wire::kRedisCommandCount && &spec == &wire::redis_command_table()[id]) return false;
-  // The proxy knows these newer commands itself.
-  return !wire::is_option(command.arguments[0], "CLIENT") &&
-         !wire::is_option(command.arguments[0], "WAITAOF");
-}
-
-// What the value codec does with each Redis command on a listed key. Under encryption, a command is
-// refused unless it is known to carry no plaintext. Under compression, a command is refused if it
-// may look into a string.
-
-struct CodecClass {
-  enum class Reply : uint8_t {
-    kUnchanged,
-    kValue,
-    kValues,  ///< an array with the value of each key
-    kLength,  ///< STRLEN: the server gets GET
-  };
-
-  bool is_refused = false;
-  bool moves_value = false;  ///< RENAME and COPY: all keys must be listed alike
-  uint8_t value = 0;         ///< the distance from a key to its value; 0 without a value
-  Reply reply = Reply::kUnchanged;
-};
-
-/// Newer options, such as IFEQ, compare the stored value, and may carry plaintext.
-CodecClass class_of_set(Arguments arguments) {
-  CodecClass result{.value = 1};
-  for (size_t i = 3; i < arguments.size(); ++i) {
-    const auto is = [&](std::string_view option) { return wire::is_option(arguments[i], option); };
-    if (is("GET")) {
-      result.reply = CodecClass::Reply::kValue;
-    } else if (is("EX") || is("PX") || is("EXAT") || is("PXAT")) {
-      ++i;
-    } else if (!is("NX") && !is("XX") && !is("KEEPTTL")) {
-      return {.is_refused = true};
-    }
-  }
-  return result;
-}
-
-bool is_of_other_type(const wire::CommandSpec& spec) {
-  return std::ranges::any_of(
-      std::array{AclCategory::kHash, AclCategory::kList, AclCategory::kSet, AclCategory::kSortedset,
-                 AclCategory::kGeo, AclCategory::kStream},
-      [&](AclCategory category) { return spec.categories.has(category); });
-}
-
-/// Returns the class of a command that names a key with this policy.
-CodecClass codec_class_of(const Command& command, cluster::KeyPolicy policy) {
-  using Reply = CodecClass::Reply;
-  const bool is_encrypted = policy.encrypt.has_value();
-  switch (command.spec.id) {
-    case RedisCommand::kSet: return class_of_set(command.arguments);
-    case RedisCommand::kSetnx:
-    case RedisCommand::kMset:
-    case RedisCommand::kMsetnx: return {.value = 1};
-    case RedisCommand::kSetex:
-    case RedisCommand::kPsetex: return {.value = 2};
-    case RedisCommand::kGetset: return {.value = 1, .reply = Reply::kValue};
-    case RedisCommand::kGet:
-    case RedisCommand::kGetex:
-    case RedisCommand::kGetdel: return {.reply = Reply::kValue};
-    case RedisCommand::kMget: return {.reply = Reply::kValues};
-    case RedisCommand::kStrlen: return {.reply = Reply::kLength};
-
-    case RedisCommand::kDel:
-    case RedisCommand::kUnlink:
-    case RedisCommand::kExists:
-    case RedisCommand::kTouch:
-    case RedisCommand::kType:
-    case RedisCommand::kWatch:
-    case RedisCommand::kMove:
-    case RedisCommand::kDump:
-    case RedisCommand::kObjectEncoding:
-    case RedisCommand::kObjectFreq:
-    case RedisCommand::kObjectIdletime:
-    case RedisCommand::kObjectRefcount:
-    case RedisCommand::kMemoryUsage:
-    case RedisCommand::kExpire:
-    case RedisCommand::kExpireat:
-    case RedisCommand::kPexpire:
-    case RedisCommand::kPexpireat:
-    case RedisCommand::kPersist:
-    case RedisCommand::kTtl:
-    case RedisCommand::kPttl:
-    case RedisCommand::kExpiretime:
-    case RedisCommand::kPexpiretime: return {};
-
-    case RedisCommand::kGetrange: return {.is_refused = !command.session.is_raw};
-    case RedisCommand::kRename:
-    case RedisCommand::kRenamenx:
-    case RedisCommand::kCopy: return {.is_refused = is_encrypted, .moves_value = true};
-
-    // A number is never compressed.
-    case RedisCommand::kIncr:
-    case RedisCommand::kIncrby:
-    case RedisCommand::kIncrbyfloat:
-    case RedisCommand::kDecr:
-    case RedisCommand::kDecrby:
-    case RedisCommand::kRestore:
-    case RedisCommand::kRestoreAsking: return {.is_refused = is_encrypted};
-    default: return {.is_refused = is_encrypted || !is_of_other_type(command.spec)};
-  }
+CodecClass codec_class_for(const Command& command, cluster::KeyPolicy policy) {
+  return codec_class_of(command.spec, command.arguments,
+                        policy.encrypt ? cluster::Feature::kEncrypt : cluster::Feature::kCompress,
+                        command.session.is_raw);
 }
 
 /// Returns true if the command may store plaintext under its key. DEL and EXPIRE do not.
 bool may_store_plaintext(const Command& command) {
-  const CodecClass use = codec_class_of(command, {.encrypt = cluster::RolloutStage::kWrite});
+  const CodecClass use = codec_class_for(command, {.encrypt = cluster::RolloutStage::kWrite});
   return may_write(command.spec) && (use.is_refused || use.value != 0);
 }
 
@@ -145,7 +40,8 @@ bool may_store_plaintext(const Command& command) {
 
 DispatchResult CodecFilter::run(const Command& command, const Next& next) {
   Session& session = command.session;
-  if (names_channels(command.spec) && !is_learned(command)) return next(command);
+  if (names_channels(command.spec) && !is_learned(command.spec, command.arguments))
+    return next(command);
 
   const wire::KeyWalk keys(command.spec, command.arguments);
   frame_.clear();
@@ -180,9 +76,7 @@ std::optional<std::string> CodecFilter::refusal_of_undeclared(const Command& com
                                                               const wire::KeyWalk& keys) const {
   const Arguments arguments = command.arguments;
   const bool has_unknown_keys = keys.error() == wire::KeyError::kAskServer;
-  // COMMAND GETKEYS shows the server a whole command.
-  const bool may_leak = is_learned(command) || command.spec.id == RedisCommand::kCommandGetkeys ||
-                        command.spec.id == RedisCommand::kCommandGetkeysandflags;
+  const bool may_leak = may_hide_keys(command.spec, arguments);
   for (size_t i = 1; (has_unknown_keys || may_leak) && i < arguments.size(); ++i) {
     const relay::ListedKey key = relay_.values.find(command.session, arguments[i]);
     if (key.awaits_encryption && (may_leak || may_write(command.spec)))
@@ -216,7 +110,7 @@ std::optional<std::string> CodecFilter::encode(const Command& command, const wir
       return "ERR " + relay_.values.refusal_of_plaintext(key);
     if (!key.has_policy()) continue;
     if (const auto refusal = relay_.values.refusal_for(key)) return "ERR " + *refusal;
-    const CodecClass use = codec_class_of(command, key);
+    const CodecClass use = codec_class_for(command, key);
     if (use.is_refused) {
       return refusal_under(
           command, key,

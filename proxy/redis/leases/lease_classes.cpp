@@ -17,36 +17,29 @@ LeaseClass class_of_fill(std::string_view expiry) {
                                                               : LeaseClass::kUnchanged;
 }
 
-LeaseClass class_of_set(const Command& command) {
-  const Arguments options = command.arguments.subspan(3);
+LeaseClass class_of_set(Arguments arguments) {
+  const Arguments options = arguments.subspan(3);
   const auto is = [&](size_t index, std::string_view word) {
     return wire::is_option(options[index], word);
   };
   if (options.empty() || (options.size() == 1 && is(0, "KEEPTTL"))) return LeaseClass::kFill;
   if (options.size() != 2) return LeaseClass::kRefused;
-  // `pool reencrypt` changes the form of a value that it has watched.
-  if (command.session.is_raw && is(0, "XX") && is(1, "KEEPTTL")) return LeaseClass::kUnchanged;
   const bool expires = is(0, "EX") || is(0, "PX") || is(0, "EXAT") || is(0, "PXAT");
   return expires ? class_of_fill(options[1]) : LeaseClass::kRefused;
 }
 
 }  // namespace
 
-LeaseClass lease_class_of(const Command& command) {
+LeaseClass lease_class_of(const wire::CommandSpec& spec, Arguments arguments) {
   using enum wire::RedisCommand;
-  const wire::CommandSpec& spec = command.spec;
-  const bool reads_stored_value = command.session.is_raw || command.is_substitute;
-  if (reads_stored_value && spec.flags.has(wire::CommandFlag::kReadonly))
-    return LeaseClass::kUnchanged;
   switch (spec.id) {
-    case kGet: return in_multi(command.session) ? LeaseClass::kScript : LeaseClass::kGet;
-    case kSet: return class_of_set(command);
+    case kGet: return LeaseClass::kGet;
+    case kSet: return class_of_set(arguments);
     case kSetex:
-    case kPsetex: return class_of_fill(command.arguments[2]);
-    case kMset:
-      return command.arguments.size() % 2 != 0 ? LeaseClass::kFill : LeaseClass::kUnchanged;
+    case kPsetex: return class_of_fill(arguments[2]);
+    case kMset: return arguments.size() % 2 != 0 ? LeaseClass::kFill : LeaseClass::kUnchanged;
     case kDel:
-      return wire::is_option(command.arguments[0], "DEL") ? LeaseClass::kScript : LeaseClass::kLock;
+      return wire::is_option(arguments[0], "DEL") ? LeaseClass::kScript : LeaseClass::kLock;
     case kUnlink:
     case kMget:
     case kPersist: return LeaseClass::kScript;
@@ -56,7 +49,7 @@ LeaseClass lease_class_of(const Command& command) {
     case kExpireat:
     case kPexpireat:
       // No valid form is longer, and Lua passes only some thousand arguments.
-      return command.arguments.size() <= 5 ? LeaseClass::kScript : LeaseClass::kRefused;
+      return arguments.size() <= 5 ? LeaseClass::kScript : LeaseClass::kRefused;
     case kExists:
     case kType:
     case kStrlen:
@@ -70,6 +63,20 @@ LeaseClass lease_class_of(const Command& command) {
     case kMemoryUsage: return LeaseClass::kUnchanged;
     default: return spec.container == kObject ? LeaseClass::kUnchanged : LeaseClass::kRefused;
   }
+}
+
+LeaseClass lease_class_of(const Command& command) {
+  const Arguments arguments = command.arguments;
+  const bool is_raw = command.session.is_raw;
+  if ((is_raw || command.is_substitute) && command.spec.flags.has(wire::CommandFlag::kReadonly))
+    return LeaseClass::kUnchanged;
+  // `pool reencrypt` changes the form of a value that it has watched.
+  if (is_raw && command.spec.id == wire::RedisCommand::kSet && arguments.size() == 5 &&
+      wire::is_option(arguments[3], "XX") && wire::is_option(arguments[4], "KEEPTTL")) {
+    return LeaseClass::kUnchanged;
+  }
+  const LeaseClass kind = lease_class_of(command.spec, arguments);
+  return kind == LeaseClass::kGet && in_multi(command.session) ? LeaseClass::kScript : kind;
 }
 
 bool needs_lease_call(const PoolPlan& pool, wire::RedisCommand id,

@@ -21,7 +21,10 @@ enum class LeaseClass : uint8_t {
   kLock,       ///< QUORATE PREPARE or RELEASE
 };
 
-/// Returns the class of a command that names a key with leases.
+/// Returns the class of a command that names a key with leases. Allocates nothing.
+/// REQUIRES: `spec` accepts the number of arguments.
+LeaseClass lease_class_of(const wire::CommandSpec& spec, Arguments arguments);
+/// The same with the state of the client. That state refuses no further command.
 LeaseClass lease_class_of(const Command& command);
 
 /// Returns true if the script must take the place of one part of a split command.
