@@ -54,7 +54,7 @@ struct Format {
   }
   static void fields(auto& io, Is<PoolKeys> auto& m) {
     io(m.pool, m.ids);
-    if (io.version() >= 4) io(m.asked);
+    if (io.version() >= 4) io(m.asked, m.asked_except);
   }
   static void fields(auto& io, Is<Session> auto& m) {
     io(m.id, m.nonce, m.member, m.name, m.address, m.coordinator, m.ttl_ms);
@@ -72,6 +72,7 @@ struct Format {
   static void fields(auto& io, Is<ListedPrefix> auto& m) { io(m.feature, m.prefix, m.stage); }
   static void fields(auto& io, Is<KeyPolicies> auto& m) {
     io(m.prefixes, m.key_ids, m.lease_prefixes, m.near_cache_prefixes);
+    if (io.version() >= 4) io(m.compress_except, m.encrypt_except, m.lease_except);
   }
   static void fields(auto& io, Is<Rollout> auto& m) {
     io(m.epoch, m.state, m.fence, m.fencing_epoch, m.former, m.problem, m.codec_epoch,

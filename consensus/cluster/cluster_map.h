@@ -97,6 +97,7 @@ struct PoolKeys {
   std::vector<KeyId> ids{};
   /// The encrypt_prefixes of its file, with the stage that the file asks for.
   std::vector<ListedPrefix> asked{};
+  std::vector<std::string> asked_except{};  ///< the encrypt_except of its file
 
   bool operator==(const PoolKeys&) const = default;
 };

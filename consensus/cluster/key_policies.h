@@ -2,12 +2,15 @@
 // in the near cache, and the state of their rollout. docs/internals/rollout.md says why a prefix
 // to compress or encrypt passes its stages one at a time.
 //
-// Unlike a prefix rule, every matching prefix applies to a key, not only the longest. Pure.
+// Unlike a prefix rule, every matching prefix applies to a key, not only the longest. An exception
+// cancels the prefixes of its list that are shorter than itself. Pure.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -46,6 +49,9 @@ struct KeyPolicy {
   std::optional<RolloutStage> encrypt{};
 
   explicit operator bool() const { return compress || encrypt; }
+  std::optional<RolloutStage> stage(Feature feature) const {
+    return feature == Feature::kEncrypt ? encrypt : compress;
+  }
   bool encrypts() const { return encrypt >= RolloutStage::kWrite; }
   bool compresses() const { return compress >= RolloutStage::kWrite && !encrypts(); }
   bool is_strict() const { return encrypt == RolloutStage::kStrict; }
@@ -60,23 +66,55 @@ struct KeyPolicies {
   // These lists have no stages. Each is ascending.
   std::vector<std::string> lease_prefixes{};
   std::vector<std::string> near_cache_prefixes{};
+  std::vector<std::string> compress_except{};
+  std::vector<std::string> encrypt_except{};
+  std::vector<std::string> lease_except{};
 
-  /// Returns 1 plus the index of the longest of `lease_prefixes` that the key has, or else 0.
+  /// Returns 1 plus the index of the longest of `lease_prefixes` that applies, or else 0.
   size_t lease_prefix_number(std::string_view key) const;
   bool is_in_near_cache_list(std::string_view key) const;
   bool has(Feature feature) const;
+  const std::vector<std::string>& exceptions(Feature feature) const {
+    return feature == Feature::kEncrypt ? encrypt_except : compress_except;
+  }
+  bool has_same_exceptions(const KeyPolicies& other) const;
   /// Returns no policy for a reserved key.
   KeyPolicy of(std::string_view key) const;
   /// Returns the features that apply to any key that begins with `start`.
   KeyPolicy of_any_key(std::string_view start) const;
   /// Returns true if both give each stored value the same form.
   bool has_same_codec(const KeyPolicies& other) const {
-    return prefixes == other.prefixes && key_ids == other.key_ids;
+    return prefixes == other.prefixes && key_ids == other.key_ids &&
+           compress_except == other.compress_except && encrypt_except == other.encrypt_except;
   }
   void sort();
 
   bool operator==(const KeyPolicies&) const = default;
 };
+
+struct ExceptionList {
+  const char* key;       ///< in the file, and in the request of `pool rollout`
+  const char* list_key;  ///< the list from which it exempts keys
+  std::vector<std::string> KeyPolicies::*prefixes;
+  std::optional<Feature> feature;  ///< nullopt for leases
+
+  const std::vector<std::string>& in(const KeyPolicies& policies) const {
+    return policies.*prefixes;
+  }
+};
+
+inline constexpr ExceptionList kCompressExceptions{
+    "compress_except", "compress_prefixes", &KeyPolicies::compress_except, Feature::kCompress};
+inline constexpr ExceptionList kEncryptExceptions{"encrypt_except", "encrypt_prefixes",
+                                                  &KeyPolicies::encrypt_except, Feature::kEncrypt};
+inline constexpr ExceptionList kLeaseExceptions{"lease_except", "lease_prefixes",
+                                                &KeyPolicies::lease_except, std::nullopt};
+inline constexpr std::array kExceptionLists{kCompressExceptions, kEncryptExceptions,
+                                            kLeaseExceptions};
+
+/// Returns each prefix at which compression or encryption may change, in either of the policies.
+/// A key has the policy of its longest such prefix. So what holds for these holds for all keys.
+std::set<std::string> boundaries(const KeyPolicies& one, const KeyPolicies& other = {});
 
 /// How far the last change of a pool's KeyPolicies has come.
 enum class RolloutState : uint8_t {

@@ -276,9 +276,15 @@ struct PoliciesReply {
   uint64_t codec_epoch = 0;  ///< of the last rollout that has changed compression or encryption
   std::vector<std::string> lease_prefixes{};
   std::vector<std::string> near_cache_prefixes{};
+  std::vector<std::string> compress_except{};
+  std::vector<std::string> encrypt_except{};
+  std::vector<std::string> lease_except{};
+  bool compress_hashes = false;
 
   JSON_FIELDS(compress, encrypt, key_ids, missing_key_ids, rollout_epoch, rollout_state,
-              omit_empty(codec_epoch), omit_empty(lease_prefixes), omit_empty(near_cache_prefixes))
+              omit_empty(codec_epoch), omit_empty(lease_prefixes), omit_empty(near_cache_prefixes),
+              omit_empty(compress_except), omit_empty(encrypt_except), omit_empty(lease_except),
+              omit_empty(compress_hashes))
 };
 
 struct PoolReply {

@@ -63,12 +63,30 @@ void set_stage(cluster::KeyPolicies& policies, cluster::Feature feature, const s
   policies.sort();
 }
 
+void add_exception(cluster::KeyPolicies& policies, const cluster::ExceptionList& list,
+                   const std::string& prefix) {
+  if (std::ranges::count(list.in(policies), prefix) != 0) return;
+  if (list.feature)
+    set_stage(policies, *list.feature, prefix, policies.of(prefix).stage(*list.feature));
+  (policies.*list.prefixes).push_back(prefix);
+  policies.sort();
+}
+
+void remove_exception(cluster::KeyPolicies& policies, const cluster::ExceptionList& list,
+                      const std::string& prefix) {
+  if (std::erase(policies.*list.prefixes, prefix) == 0 || !list.feature) return;
+  const auto own = stage_of(policies, *list.feature, prefix);
+  set_stage(policies, *list.feature, prefix, std::nullopt);
+  if (policies.of(prefix).stage(*list.feature) < own)
+    set_stage(policies, *list.feature, prefix, own);
+}
+
 std::optional<std::string> newly_plain_keys(const cluster::KeyPolicies& before,
                                             const cluster::KeyPolicies& after,
                                             const std::vector<cluster::PrefixRule>& rules,
                                             const std::string& start) {
-  for (const cluster::ListedPrefix& listed : before.prefixes) {
-    const std::string& key = listed.prefix.starts_with(start) ? listed.prefix : start;
+  for (const std::string& prefix : boundaries(before, after)) {
+    const std::string& key = prefix.starts_with(start) ? prefix : start;
     const cluster::PrefixRule* rule = cluster::rule_for(rules, key);
     if (rule != nullptr && rule->prefix.size() > start.size()) continue;
     if (before.of(key).encrypts() && !after.of(key).encrypts()) return key;
@@ -77,10 +95,10 @@ std::optional<std::string> newly_plain_keys(const cluster::KeyPolicies& before,
 }
 
 bool ends_encryption(const cluster::KeyPolicies& before, const cluster::KeyPolicies& after) {
-  const auto ends = [&after](const cluster::ListedPrefix& listed) {
-    return listed.feature == cluster::Feature::kEncrypt && !after.of(listed.prefix).encrypt;
+  const auto ends = [&](const std::string& key) {
+    return before.of(key).encrypt && !after.of(key).encrypt;
   };
-  return newly_plain_keys(before, after) || std::ranges::any_of(before.prefixes, ends);
+  return newly_plain_keys(before, after) || std::ranges::any_of(boundaries(before, after), ends);
 }
 
 }  // namespace quorate::config

@@ -34,6 +34,12 @@ std::optional<cluster::RolloutStage> stage_of(const cluster::KeyPolicies& polici
 /// Adds, changes or removes the entry of this prefix.
 void set_stage(cluster::KeyPolicies& policies, cluster::Feature feature, const std::string& prefix,
                std::optional<cluster::RolloutStage> stage);
+/// Adds an exception. Its keys keep their stage, by an entry of their own that can then be lowered.
+void add_exception(cluster::KeyPolicies& policies, const cluster::ExceptionList& list,
+                   const std::string& prefix);
+/// Removes an exception, and also the entry of its keys if they have their stage without it.
+void remove_exception(cluster::KeyPolicies& policies, const cluster::ExceptionList& list,
+                      const std::string& prefix);
 
 /// Returns the start of keys that `before` encrypts and `after` does not. Looks only at the keys
 /// for which the longest of `rules` has the prefix `start`, or at all keys if `start` is empty.

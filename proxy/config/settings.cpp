@@ -40,6 +40,9 @@ cluster::KeyPolicies PoolSettings::policies() const {
   }
   policies.lease_prefixes = lease_prefixes;
   policies.near_cache_prefixes = near_cache_prefixes;
+  policies.compress_except = compress_except;
+  policies.encrypt_except = encrypt_except;
+  policies.lease_except = lease_except;
   policies.sort();
   if (!encrypt_prefixes.empty()) policies.key_ids = ids_of_entries(encrypt_keys);
   return policies;

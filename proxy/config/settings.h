@@ -168,13 +168,17 @@ struct PoolSettings {
   std::optional<bool> close_on_failure{};
 
   std::vector<std::string> compress_prefixes{};
+  std::vector<std::string> compress_except{};
   Compress compress = Compress::kOn;
+  bool compress_hashes = false;
   std::vector<std::string> encrypt_prefixes{};
+  std::vector<std::string> encrypt_except{};
   std::vector<std::string> encrypt_keys{};  ///< in base64; the first key encrypts
   /// No key: the entries of an earlier file for keys that the cluster still uses.
   std::vector<std::string> leaving_keys{};
   RolloutStage encrypt = RolloutStage::kStrict;
   std::vector<std::string> lease_prefixes{};
+  std::vector<std::string> lease_except{};
   std::vector<std::string> near_cache_prefixes{};
 
   PoolLimits limits{};

@@ -23,8 +23,8 @@ ClusterVersion version_needed(const Kind&) {
 
 /// The same for release 0.3.0.
 template <OneOf<NotePools, ExcludeOwners, ReleasePool, RemoveShard, AdoptServers, AllowScript,
-                BeginDrill, BeginFault, EndDrill, CancelMigration, NoteOrphans, SetPolicies,
-                AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend>
+                BeginDrill, BeginFault, EndDrill, CancelMigration, NoteOrphans, AdvanceRollout,
+                RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend>
               Kind>
 ClusterVersion version_needed(const Kind&) {
   return 3;
@@ -116,7 +116,8 @@ ClusterVersion version_needed(const DefinePool& change) {
       std::max({version_needed(pool.protocol), version_needed(pool.consistency),
                 version_needed(pool.on_eject), version_needed(pool.placement.hash),
                 version_needed(pool.placement.distribution)});
-  if (pool.is_becoming_none) needed = std::max<ClusterVersion>(needed, 4);
+  if (pool.is_becoming_none || !pool.policies.has_same_exceptions({}))
+    needed = std::max<ClusterVersion>(needed, 4);
   if (pool.bounded_loss || !pool.prefixes.empty() || pool.policies != KeyPolicies{} ||
       pool.mac_key_id != KeyId{})
     needed = std::max<ClusterVersion>(needed, 3);
@@ -177,8 +178,13 @@ ClusterVersion version_needed(const NoteRelease&) { return 2; }
 ClusterVersion version_needed(const NoteBusyScripts& change) {
   return change.record == without_users(change.record) ? 3 : 4;
 }
+ClusterVersion version_needed(const SetPolicies& change) {
+  return change.from.has_same_exceptions({}) && change.policies.has_same_exceptions({}) ? 3 : 4;
+}
 ClusterVersion version_needed(const NotePolicies& change) {
-  const auto is_old = [](const PoolKeys& keys) { return keys.asked.empty(); };
+  const auto is_old = [](const PoolKeys& keys) {
+    return keys.asked.empty() && keys.asked_except.empty();
+  };
   return std::ranges::all_of(change.keys, is_old) ? 3 : 4;
 }
 

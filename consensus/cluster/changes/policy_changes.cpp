@@ -39,13 +39,43 @@ std::string names_of_sessions(const ClusterMap& map, Matches matches) {
   return count > kNamed ? names + " and " + std::to_string(count - kNamed) + " more" : names;
 }
 
+/// Returns a prefix that is more than one stage higher in `to`.
+std::optional<std::string> skipping_prefix(const KeyPolicies& from, const KeyPolicies& to) {
+  if (from.has_same_exceptions(to)) {
+    for (const ListedPrefix& listed : to.prefixes) {
+      if (stage_number(to, listed) > stage_number(from, listed) + 1) return listed.prefix;
+    }
+    return std::nullopt;
+  }
+  // An entry may come or go together with an exception, so only the stages of the keys count.
+  const auto rank = [](std::optional<RolloutStage> stage) {
+    return stage ? 1 + static_cast<int>(*stage) : 0;
+  };
+  for (const std::string& key : boundaries(from, to)) {
+    for (const Feature feature : {Feature::kCompress, Feature::kEncrypt}) {
+      if (rank(to.of(key).stage(feature)) > rank(from.of(key).stage(feature)) + 1) return key;
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> entries_problem(const std::string& key,
+                                           const std::vector<std::string>& entries) {
+  if (entries.size() > 2 * kMaxListedPrefixes) return key + " has too many entries";
+  for (size_t i = 0; i < entries.size(); ++i) {
+    if (auto problem = prefix_problem(entries[i]); problem && !entries[i].empty())
+      return "a prefix " + *problem;
+    if (i > 0 && entries[i - 1] >= entries[i])
+      return "the entries of " + key + " must differ, and be in ascending order";
+  }
+  return std::nullopt;
+}
+
 /// Returns why a proxy with `to` could write a value that a proxy with `from` cannot read.
 std::optional<std::string> write_problem(const KeyPolicies& from, const KeyPolicies& to) {
-  for (const ListedPrefix& listed : to.prefixes) {
-    if (stage_number(to, listed) > stage_number(from, listed) + 1) {
-      return "the prefix \"" + listed.prefix +
-             "\" would skip a stage: the order is off, read, write, strict, and the same backwards";
-    }
+  if (const auto prefix = skipping_prefix(from, to)) {
+    return "the prefix \"" + *prefix +
+           "\" would skip a stage: the order is off, read, write, strict, and the same backwards";
   }
   if (!to.of_any_key("").encrypts() || has_key_id(from.key_ids, to.key_ids.front()))
     return std::nullopt;
@@ -79,17 +109,17 @@ std::optional<std::string> lowering_problem(const ClusterMap& map, const Pool& p
   const std::string names = names_of_sessions(map, [&](const Session& session) {
     const PoolKeys* keys = keys_of(session, pool.serial);
     if (keys == nullptr || keys->asked.empty()) return false;
-    const KeyPolicies asked{.prefixes = keys->asked};
-    const auto is_lowered = [&](const ListedPrefix& listed) {
-      const std::string& key = listed.prefix;
+    const KeyPolicies asked{.prefixes = keys->asked, .encrypt_except = keys->asked_except};
+    const auto is_lowered = [&](const std::string& key) {
       return to.of(key).encrypt < std::min(from.of(key).encrypt, asked.of(key).encrypt);
     };
-    return std::ranges::any_of(asked.prefixes, is_lowered) ||
-           std::ranges::any_of(from.prefixes, is_lowered);
+    return std::ranges::any_of(boundaries(asked), is_lowered) ||
+           std::ranges::any_of(boundaries(from, to), is_lowered);
   });
   if (names.empty()) return std::nullopt;
   return "the files of these proxies still ask for this encryption in pool " + pool.spec.name +
-         ": " + names + "; change encrypt_prefixes or encrypt in their files, and reload them";
+         ": " + names +
+         "; change encrypt_prefixes, encrypt_except or encrypt in their files, and reload them";
 }
 
 std::string lagging_proxies(const ClusterMap& map, const Pool& pool) {
@@ -133,16 +163,14 @@ void end_rollout(Rollout& rollout) {
 }
 
 bool needs_rewrite(const KeyPolicies& from, const KeyPolicies& to) {
-  const auto becomes_strict = [&](const ListedPrefix& listed) {
-    return listed.stage == RolloutStage::kStrict && !from.of(listed.prefix).is_strict();
-  };
-  const auto leaves = [&](const ListedPrefix& listed) {
-    const KeyPolicy policy = to.of(listed.prefix);
-    return !(listed.feature == Feature::kEncrypt ? policy.encrypt : policy.compress);
+  const auto reads_less = [&](const std::string& key) {
+    const KeyPolicy was = from.of(key);
+    const KeyPolicy is = to.of(key);
+    return (is.is_strict() && !was.is_strict()) || (was.encrypt && !is.encrypt) ||
+           (was.compress && !is.compress);
   };
   const auto is_removed = [&](KeyId id) { return !has_key_id(to.key_ids, id); };
-  return std::ranges::any_of(to.prefixes, becomes_strict) ||
-         std::ranges::any_of(from.prefixes, leaves) ||
+  return std::ranges::any_of(boundaries(from, to), reads_less) ||
          (from.has(Feature::kEncrypt) && std::ranges::any_of(from.key_ids, is_removed));
 }
 
@@ -168,15 +196,10 @@ std::optional<std::string> problem_with(const KeyPolicies& policies) {
   }
   static_assert(2 * kMaxListedPrefixes <= UINT8_MAX, "lease.lua gets a prefix's number in a byte");
   for (const PrefixList& list : kPrefixLists) {
-    const std::vector<std::string>& entries = list.in(policies);
-    const std::string key = list.key;
-    if (entries.size() > 2 * kMaxListedPrefixes) return key + " has too many entries";
-    for (size_t i = 0; i < entries.size(); ++i) {
-      if (auto problem = prefix_problem(entries[i]); problem && !entries[i].empty())
-        return "a prefix " + *problem;
-      if (i > 0 && entries[i - 1] >= entries[i])
-        return "the entries of " + key + " must differ, and be in ascending order";
-    }
+    if (auto problem = entries_problem(list.key, list.in(policies))) return problem;
+  }
+  for (const ExceptionList& list : kExceptionLists) {
+    if (auto problem = entries_problem(list.key, list.in(policies))) return problem;
   }
   const std::vector<KeyId>& ids = policies.key_ids;
   if (ids.size() > 2 * kMaxEncryptionKeys) return "a pool has too many encryption keys";
@@ -189,8 +212,8 @@ Verdict advise_on_rules(const ClusterMap& map, const Pool& pool, const PoolSpec&
   for (const PrefixRule& rule : spec.prefixes) {
     const Pool* target = map.find_pool(rule.pool);
     if (target == nullptr || std::ranges::count(pool.spec.prefixes, rule) != 0) continue;
-    for (const ListedPrefix& listed : pool.spec.policies.prefixes) {
-      const std::string& key = listed.prefix.starts_with(rule.prefix) ? listed.prefix : rule.prefix;
+    for (const std::string& prefix : boundaries(pool.spec.policies, target->spec.policies)) {
+      const std::string& key = prefix.starts_with(rule.prefix) ? prefix : rule.prefix;
       if (rule_for(spec.prefixes, key) != &rule || !pool.spec.policies.of(key).encrypts() ||
           target->spec.policies.of(key).encrypts()) {
         continue;
@@ -268,6 +291,8 @@ Verdict check(const ClusterMap& map, const NotePolicies& change) {
   for (const PoolKeys& keys : change.keys) {
     if (!map.pools.contains(keys.pool)) return no_such("pool");
     for (const ListedPrefix& listed : keys.asked) asked_bytes += listed.asked_bytes();
+    for (const std::string& prefix : keys.asked_except)
+      asked_bytes += ListedPrefix{.prefix = prefix}.asked_bytes();
     // A process has the keys of its file, and those that the map has named before a reload.
     if (keys.pool <= last || keys.ids.size() > 3 * kMaxEncryptionKeys ||
         keys.asked.size() > kMaxListedPrefixes || asked_bytes > kMaxAskedBytes)

@@ -160,7 +160,10 @@ std::string leased_keys_line(uint64_t count) {
 cluster::KeyPolicies policies_in(const admin::PoliciesReply& reply) {
   using cluster::RolloutStage;
   cluster::KeyPolicies policies{.lease_prefixes = reply.lease_prefixes,
-                                .near_cache_prefixes = reply.near_cache_prefixes};
+                                .near_cache_prefixes = reply.near_cache_prefixes,
+                                .compress_except = reply.compress_except,
+                                .encrypt_except = reply.encrypt_except,
+                                .lease_except = reply.lease_except};
   const auto add = [&](cluster::Feature feature, const admin::ListedPrefixReply& listed) {
     RolloutStage stage = RolloutStage::kWrite;  // compression calls it "on"
     for (const RolloutStage other : {RolloutStage::kRead, RolloutStage::kStrict}) {

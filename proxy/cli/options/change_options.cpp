@@ -270,6 +270,15 @@ void add_rollout_options(CLI::App& command, ChangeOptions& change) {
   add_text_setting(command, "--near-cache", "near_cache",
                    "add the prefixes to near_cache_prefixes, or remove them", change)
       ->check(CLI::IsMember({"on", "off"}));
+  add_text_setting(command, "--compress-except", "compress_except",
+                   "add the prefixes to compress_except, or remove them", change)
+      ->check(CLI::IsMember({"on", "off"}));
+  add_text_setting(command, "--encrypt-except", "encrypt_except",
+                   "add the prefixes to encrypt_except, or remove them", change)
+      ->check(CLI::IsMember({"on", "off"}));
+  add_text_setting(command, "--lease-except", "lease_except",
+                   "add the prefixes to lease_except, or remove them", change)
+      ->check(CLI::IsMember({"on", "off"}));
   command.add_flag("--force", change.request.force,
                    "go on although proxies or values are not ready;\n"
                    "without a change, end the rollout that runs");

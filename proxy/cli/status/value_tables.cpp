@@ -100,9 +100,14 @@ void write_listed_prefixes(const admin::StatusReply& status, std::ostream& out) 
                  config::printable(one.stage), key_ids});
     };
     for (const auto& one : pool.policies->compress) add(one, "compress", "-");
+    for (const auto& prefix : pool.policies->compress_except)
+      add({prefix, "except"}, "compress", "-");
     for (const auto& one : pool.policies->encrypt)
       add(one, "encrypt", key_ids_cell(*pool.policies));
+    for (const auto& prefix : pool.policies->encrypt_except)
+      add({prefix, "except"}, "encrypt", "-");
     for (const auto& prefix : pool.policies->lease_prefixes) add({prefix, "on"}, "leases", "-");
+    for (const auto& prefix : pool.policies->lease_except) add({prefix, "except"}, "leases", "-");
     for (const auto& prefix : pool.policies->near_cache_prefixes)
       add({prefix, "on"}, "near-cache", "-");
   }

@@ -48,6 +48,31 @@ void check_prefix_list(const std::string& key, const std::vector<std::string>& l
   }
 }
 
+void check_exceptions(const cluster::ExceptionList& list,
+                      const std::vector<std::string>& exceptions,
+                      const std::vector<std::string>& prefixes, const PoolSettings& pool,
+                      const TableFindings& table) {
+  if (!table.are_valid({list.key})) return;
+  check_prefix_list(list.key, exceptions, pool, table);
+  for (size_t i = 0; i < std::min(exceptions.size(), cluster::kMaxListedPrefixes); ++i) {
+    const auto refuse = [&](std::string_view why) {
+      table.error(entry_path(list.key, i), fmt::format("{}: {} {}", list.key, why, list.list_key));
+    };
+    const auto is_wider = [&](const std::string& prefix) {
+      return exceptions[i].starts_with(prefix);
+    };
+    // Leases have no stages, so a prefix inside a new exception would lack them for a moment.
+    const auto is_inside = [&](const std::string& prefix) {
+      return list.feature ? prefix == exceptions[i] : prefix.starts_with(exceptions[i]);
+    };
+    if (std::ranges::any_of(prefixes, is_inside)) {
+      refuse("this covers a whole entry of");
+    } else if (std::ranges::none_of(prefixes, is_wider)) {
+      refuse("this exempts no key: it must begin with an entry of");
+    }
+  }
+}
+
 void check_encryption(Scope scope, const PoolSettings& pool, const TableFindings& table) {
   check_entries("encrypt_keys", ids_of_entries(pool.encrypt_keys), cluster::kMaxEncryptionKeys,
                 table);
@@ -72,8 +97,14 @@ void check_encryption(Scope scope, const PoolSettings& pool, const TableFindings
                                          "adds {} bytes",
                                          codec::kMaxOverhead));
   }
+  const cluster::KeyPolicies policies = pool.policies();
   for (size_t i = 0; i < pool.encrypt_prefixes.size(); ++i) {
-    if (!pool.policies().of_any_key(pool.encrypt_prefixes[i]).compress) continue;
+    const auto has_both = [&](const cluster::ListedPrefix& listed) {
+      const cluster::KeyPolicy policy = policies.of(listed.prefix);
+      return listed.prefix.starts_with(pool.encrypt_prefixes[i]) && policy.compress &&
+             policy.encrypt;
+    };
+    if (std::ranges::none_of(policies.prefixes, has_both)) continue;
     table.error(entry_path("encrypt_prefixes", i),
                 "encrypt_prefixes: compress_prefixes has some of these keys, too; an encrypted "
                 "value is never compressed, because its length could reveal its content");
@@ -174,12 +205,15 @@ void check_leases(const Settings& settings, const PoolSettings& pool, const Tabl
                   "reads: with \"early\", a failover may lose a lease that a reader has got, as in "
                   "an \"async\" pool; a stale fill can then stay");
   }
+  const cluster::KeyPolicies ours = pool.policies();
   for (const PoolSettings& other : settings.pools) {
     const cluster::KeyPolicies theirs = other.policies();
     const auto is_covered = [&](const std::string& prefix) {
-      return cluster::kLeaseList.covers(theirs, prefix);
+      return ours.lease_prefix_number(prefix) == 0 || theirs.lease_prefix_number(prefix) != 0;
     };
-    if (std::ranges::all_of(pool.lease_prefixes, is_covered) || !share_a_database(pool, other))
+    if ((std::ranges::all_of(pool.lease_prefixes, is_covered) &&
+         std::ranges::all_of(other.lease_except, is_covered)) ||
+        !share_a_database(pool, other))
       continue;
     return table.warning("lease_prefixes",
                          "lease_prefixes: the pool " + other.name +
@@ -207,6 +241,7 @@ void check_leases_and_near_cache(const Settings& settings, const PoolSettings& p
     return;
   }
   check_prefix_list("lease_prefixes", pool.lease_prefixes, pool, table);
+  check_exceptions(cluster::kLeaseExceptions, pool.lease_except, pool.lease_prefixes, pool, table);
   check_prefix_list("near_cache_prefixes", pool.near_cache_prefixes, pool, table);
   if (std::max({pool.lease_prefixes.size(), pool.near_cache_prefixes.size(), pool.rules.size()}) >
       cluster::kMaxListedPrefixes) {
@@ -241,7 +276,12 @@ void check_policies(const Settings& settings, Scope scope, const PoolSettings& p
     return;
   check_prefix_list("compress_prefixes", pool.compress_prefixes, pool, table);
   check_prefix_list("encrypt_prefixes", pool.encrypt_prefixes, pool, table);
-  if (std::max({pool.compress_prefixes.size(), pool.encrypt_prefixes.size(), pool.rules.size()}) >
+  check_exceptions(cluster::kCompressExceptions, pool.compress_except, pool.compress_prefixes, pool,
+                   table);
+  check_exceptions(cluster::kEncryptExceptions, pool.encrypt_except, pool.encrypt_prefixes, pool,
+                   table);
+  if (std::max({pool.compress_except.size(), pool.encrypt_except.size(),
+                pool.compress_prefixes.size(), pool.encrypt_prefixes.size(), pool.rules.size()}) >
       cluster::kMaxListedPrefixes) {
     return;
   }

@@ -90,6 +90,10 @@ std::set<std::string> secrets_of(const config::PoolSettings& pool) {
     if (!pool.secrets.contains(list.key)) continue;
     for (const std::string& prefix : list.in(policies)) secrets.insert(config::toml_string(prefix));
   }
+  for (const cluster::ExceptionList& list : cluster::kExceptionLists) {
+    if (!pool.secrets.contains(list.key)) continue;
+    for (const std::string& prefix : list.in(policies)) secrets.insert(config::toml_string(prefix));
+  }
   return secrets;
 }
 
@@ -170,6 +174,10 @@ class DifferenceList {
         add(config::stage_key(feature) + "_prefixes", "+ " + shown(config::toml_string(prefix)));
     }
     for (const cluster::PrefixList& list : cluster::kPrefixLists) {
+      compare_entries(list.key, "- ", list.in(current), list.in(wanted));
+      compare_entries(list.key, "+ ", list.in(wanted), list.in(current));
+    }
+    for (const cluster::ExceptionList& list : cluster::kExceptionLists) {
       compare_entries(list.key, "- ", list.in(current), list.in(wanted));
       compare_entries(list.key, "+ ", list.in(wanted), list.in(current));
     }

@@ -163,6 +163,7 @@ void PlanSimulator::load_keys(const config::PoolSettings& pool) {
     });
     for (const codec::Key& key : pool.available_keys()) keys->ids.push_back(key.id);
     keys->asked = pool.policies().prefixes;
+    keys->asked_except = pool.encrypt_except;
   }
 }
 

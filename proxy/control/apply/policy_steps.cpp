@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <utility>
 #include <vector>
@@ -60,6 +61,17 @@ std::vector<cluster::KeyId> joined_ids(std::vector<cluster::KeyId> first,
   return first;
 }
 
+/// Returns the command that adds the exceptions that only `wanted` has, or removes those it lacks.
+std::optional<OperatorRequest> exception_step(const cluster::ExceptionList& list,
+                                              const cluster::KeyPolicies& current,
+                                              const cluster::KeyPolicies& wanted, bool adds) {
+  OperatorRequest request{.action = kRolloutAction};
+  request.texts[list.key] = adds ? "on" : "off";
+  std::ranges::set_difference(list.in(adds ? wanted : current), list.in(adds ? current : wanted),
+                              std::back_inserter(request.listed_prefixes));
+  return request.listed_prefixes.empty() ? std::nullopt : std::optional(request);
+}
+
 std::optional<PolicyStep> early_step(const cluster::KeyPolicies& current,
                                      const cluster::KeyPolicies& wanted) {
   using enum cluster::RolloutStage;
@@ -77,6 +89,14 @@ std::optional<PolicyStep> early_step(const cluster::KeyPolicies& current,
 std::optional<PolicyStep> late_step(const cluster::KeyPolicies& current,
                                     const cluster::KeyPolicies& wanted) {
   using enum cluster::RolloutStage;
+  // An exempt key may have a type that no rewrite can encrypt, so it goes back before the rewrite.
+  cluster::KeyPolicies exempt = current;
+  for (const std::string& prefix : wanted.encrypt_except) {
+    if (!wanted.of_any_key(prefix).encrypt)
+      config::set_stage(exempt, cluster::Feature::kEncrypt, prefix, std::nullopt);
+  }
+  if (auto lower = stage_step(current, exempt, kStrict, kWrite)) return lower;
+  if (auto lower = stage_step(current, exempt, kWrite, kRead)) return lower;
   // A new prefix is strict before an old prefix that covers it is not.
   auto step = stage_step(current, wanted, kWrite, kStrict);
   if (!step) {
@@ -99,9 +119,20 @@ std::optional<OperatorRequest> next_policy_step(const cluster::Pool& pool,
                                                 bool are_rules_set) {
   const cluster::KeyPolicies& current = pool.spec.policies;
   if (!pool.rollout.is_complete()) return OperatorRequest{.action = kRolloutAction};
-  if (const auto step = early_step(current, wanted)) return step->request;
+  // An exception stays until its keys have reached the stage that they have without it.
+  constexpr std::array kLists{cluster::kCompressExceptions, cluster::kEncryptExceptions};
+  cluster::KeyPolicies goal = wanted;
+  for (const cluster::ExceptionList& list : kLists) {
+    if (auto request = exception_step(list, current, wanted, /*adds=*/true)) return request;
+    for (const std::string& prefix : list.in(current)) config::add_exception(goal, list, prefix);
+  }
+  if (const auto step = early_step(current, goal)) return step->request;
   if (!are_rules_set) return std::nullopt;
-  const auto step = late_step(current, wanted);
+  const auto step = late_step(current, goal);
+  for (const cluster::ExceptionList& list : kLists) {
+    if (auto request = exception_step(list, current, wanted, /*adds=*/false); request && !step)
+      return request;
+  }
   if (pool.rollout.state != cluster::RolloutState::kRewritten &&
       (step ? needs_rewrite(current, step->policies) : has_unfinished_rotation(pool))) {
     return OperatorRequest{.action = kReencryptAction};
@@ -111,6 +142,10 @@ std::optional<OperatorRequest> next_policy_step(const cluster::Pool& pool,
 
 std::optional<OperatorRequest> next_list_step(const cluster::PoolSpec& current,
                                               const cluster::PoolSpec& wanted, bool are_rules_set) {
+  const auto change_exceptions = [&](bool adds) {
+    return exception_step(cluster::kLeaseExceptions, current.policies, wanted.policies, adds);
+  };
+  if (auto request = change_exceptions(true)) return request;
   for (const cluster::PrefixList& list : cluster::kPrefixLists) {
     for (const bool adds : {true, false}) {
       const bool is_early =
@@ -124,7 +159,7 @@ std::optional<OperatorRequest> next_list_step(const cluster::PoolSpec& current,
       if (!request.listed_prefixes.empty()) return request;
     }
   }
-  return std::nullopt;
+  return are_rules_set ? change_exceptions(false) : std::nullopt;
 }
 
 bool has_unfinished_rotation(const cluster::Pool& pool) {
@@ -144,24 +179,31 @@ PolicyReplacement judge_replacement(const std::string& pool, const cluster::KeyP
         "proxies: {2}, and run quorate apply; {3}, and run quorate apply",
         pool, harm, first, last)};
   };
-  for (const auto& [feature, prefix, stage] : before.prefixes) {
-    const bool encrypts = feature == cluster::Feature::kEncrypt;
+  for (const std::string& key : boundaries(before, after)) {
+    const cluster::KeyPolicy was = before.of(key);
+    const bool encrypts = was.encrypt.has_value();
+    const auto feature = encrypts ? cluster::Feature::kEncrypt : cluster::Feature::kCompress;
     // Each feature also decodes compressed values.
-    if (encrypts ? after.of(prefix).encrypt.has_value() : bool{after.of(prefix)}) continue;
+    if (!was || (encrypts ? after.of(key).encrypt.has_value() : bool{after.of(key)})) continue;
     result.needs_rewrite = true;
-    if (stage == kRead) continue;
+    if (was.stage(feature) == kRead) continue;
+    const bool is_exception = std::ranges::count(after.exceptions(feature), key) != 0;
     return refuse(
-        fmt::format("without a prefix of {}_prefixes, clients would get stored bytes. If that is a "
-                    "mistake, put the prefix back",
-                    config::stage_key(feature)),
+        is_exception
+            ? fmt::format("with a new entry of {}_except, clients would get stored bytes",
+                          config::stage_key(feature))
+            : fmt::format(
+                  "without a prefix of {}_prefixes, clients would get stored bytes. If that is a "
+                  "mistake, put the prefix back",
+                  config::stage_key(feature)),
         encrypts ? R"(set encrypt = "read" (with several proxies, first "write"), which stores )"
                    "plaintext under all prefixes"
                  : R"(set compress = "read")",
-        "remove the prefix");
+        is_exception ? "add the exception" : "remove the prefix");
   }
-  for (const cluster::ListedPrefix& listed : after.prefixes) {
-    const cluster::KeyPolicy was = before.of(listed.prefix);
-    if (listed.stage != kStrict || was.is_strict()) continue;
+  for (const std::string& key : boundaries(before, after)) {
+    const cluster::KeyPolicy was = before.of(key);
+    if (!after.of(key).is_strict() || was.is_strict()) continue;
     result.needs_rewrite = true;
     if (was.encrypts()) continue;
     return refuse(

@@ -5,6 +5,7 @@
 //   afterwards:                      strict; lower stages; the end of prefixes and of old keys
 //
 // So a key that the file encrypts is never stored as plaintext because a rule has moved it.
+// New exceptions come first, and old ones go last. So no step lists a key that stays exempt.
 #pragma once
 
 #include <optional>

@@ -32,9 +32,9 @@ constexpr std::array kAgreedPoolKeys{"consistency", "replicas", "rule",  "backen
 constexpr std::array kAgreedBackendKeys{"address", "name",  "weight",        "zone",
                                         "spare",   "shard", "replicate_from"};
 
-/// Returns "backends" for "backends[a].weight". A list of prefixes counts without "_prefixes".
+/// Returns "backends" for "backends[a].weight". A list of prefixes counts without its suffix.
 std::string_view table_key(std::string_view key) {
-  return key.substr(0, std::min(key.find('['), key.find("_prefixes")));
+  return key.substr(0, std::min({key.find('['), key.find("_prefixes"), key.find("_except")}));
 }
 
 /// Returns true if the cluster keeps this key of a pool's table.
@@ -205,9 +205,12 @@ bool adds_lease_prefix(const config::Settings& running, const config::PoolSettin
     return false;
   }
   const cluster::KeyPolicies before = old->policies();
-  return std::ranges::any_of(pool.lease_prefixes, [&](const std::string& prefix) {
-    return before.lease_prefix_number(prefix) == 0;
-  });
+  const cluster::KeyPolicies after = pool.policies();
+  const auto is_new = [&](const std::string& key) {
+    return before.lease_prefix_number(key) == 0 && after.lease_prefix_number(key) != 0;
+  };
+  return std::ranges::any_of(after.lease_prefixes, is_new) ||
+         std::ranges::any_of(before.lease_except, is_new);
 }
 
 void keep_leaving_keys(const config::PoolSettings& old, const cluster::KeyPolicies& agreed,

@@ -69,7 +69,11 @@ class RolloutPlanner {
   OrMessage<OperatorCommand> plan(const cluster::ClusterMap& map) {
     command_.dry_run = request_.dry_run;
     command_.pool = pool_.spec.name;
-    PlanError problem = set_stage(Feature::kCompress);
+    PlanError problem;
+    for (const cluster::ExceptionList& list : cluster::kExceptionLists) {
+      if (!problem) problem = set_exceptions(list);
+    }
+    if (!problem) problem = set_stage(Feature::kCompress);
     if (!problem) problem = set_stage(Feature::kEncrypt);
     if (!problem) problem = set_keys();
     for (const cluster::PrefixList& list : cluster::kPrefixLists) {
@@ -82,6 +86,44 @@ class RolloutPlanner {
   }
 
  private:
+  PlanError set_exceptions(const cluster::ExceptionList& list) {
+    const auto word = request_.texts.find(list.key);
+    if (word == request_.texts.end()) return std::nullopt;
+    if (word->second != "on" && word->second != "off")
+      return fmt::format("{} is on or off", list.key);
+    const std::vector<std::string>& prefixes = request_.listed_prefixes;
+    if (prefixes.empty()) return "which exceptions? Name them with --prefix";
+    if (prefixes.size() > 2 * cluster::kMaxListedPrefixes) return "too many prefixes";
+    change_exceptions(list, prefixes, word->second == "on");
+    return std::nullopt;
+  }
+
+  void change_exceptions(const cluster::ExceptionList& list,
+                         const std::vector<std::string>& prefixes, bool adds) {
+    std::vector<std::string> changed;
+    bool is_listed = false;
+    for (const std::string& prefix : prefixes) {
+      if ((std::ranges::count(list.in(after_), prefix) != 0) == adds) continue;
+      changed.push_back(config::toml_string(prefix));
+      adds ? config::add_exception(after_, list, prefix)
+           : config::remove_exception(after_, list, prefix);
+      is_listed |= list.feature ? after_.of(prefix).stage(*list.feature).has_value()
+                                : cluster::kLeaseList.covers(after_, prefix);
+    }
+    if (changed.empty()) return;
+    parts_.push_back(fmt::format("{} {} {} {}", adds ? "add" : "remove", fmt::join(changed, ", "),
+                                 adds ? "to" : "from", list.key));
+    if (!is_listed) return;
+    if (!list.feature) {
+      for (std::string& effect : effects_of_list(cluster::kLeaseList, !adds))
+        command_.consequences.push_back(std::move(effect));
+    } else if (adds) {
+      command_.consequences.push_back(
+          fmt::format("these keys keep their stage until further steps set {} to \"off\" for them",
+                      config::stage_key(*list.feature)));
+    }
+  }
+
   PlanError set_stage(Feature feature) {
     const std::string key = config::stage_key(feature);
     const auto word = request_.texts.find(key);
@@ -109,6 +151,11 @@ class RolloutPlanner {
                            key, pool_.spec.name,
                            stages.empty() ? "are empty" : "are in different stages");
       }
+      if (stage && !*stages.begin()) {  // the file's list comes with its exceptions
+        change_exceptions(feature == Feature::kEncrypt ? cluster::kEncryptExceptions
+                                                       : cluster::kCompressExceptions,
+                          file_.exceptions(feature), true);
+      }
     }
     std::vector<std::string> changed;
     for (const std::string& prefix : prefixes) {
@@ -120,8 +167,7 @@ class RolloutPlanner {
     parts_.push_back(fmt::format("set {} to \"{}\" for the keys that begin with {}", key,
                                  word->second, fmt::join(changed, ", ")));
     const bool is_overruled = std::ranges::all_of(prefixes, [&](const std::string& prefix) {
-      const cluster::KeyPolicy policy = after_.of(prefix);
-      return (feature == Feature::kEncrypt ? policy.encrypt : policy.compress) > stage;
+      return after_.of(prefix).stage(feature) > stage;
     });
     command_.consequences.emplace_back(is_overruled
                                            ? "a shorter prefix with a higher stage still applies"
@@ -142,6 +188,8 @@ class RolloutPlanner {
       return fmt::format("which prefixes? Name them with --prefix: the proxy's file has no {}",
                          list.key);
     }
+    if (is_on && request_.listed_prefixes.empty() && list.prefixes == &KeyPolicies::lease_prefixes)
+      change_exceptions(cluster::kLeaseExceptions, file_.lease_except, true);
     std::set<std::string> entries(list.in(before_).begin(), list.in(before_).end());
     std::vector<std::string> changed;
     for (const std::string& prefix : prefixes) {

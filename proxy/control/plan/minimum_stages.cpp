@@ -90,8 +90,7 @@ class StageUpdate {
     }
     for (const StagedPool* target : targets) {
       if (target == nullptr || !(of_file || target->given)) continue;
-      for (const auto& listed : (of_file ? target->asked : *target->given).prefixes)
-        prefixes.insert(listed.prefix);
+      prefixes.merge(boundaries(of_file ? target->asked : *target->given));
     }
     return prefixes;
   }
@@ -118,6 +117,9 @@ class StageUpdate {
   static void keep_stage(const StagedPool& holder, const StageEntry& entry) {
     relay::PoolPlan& plan = *holder.plan;
     if (encryption_stage(plan.policies, entry.prefix) >= entry.reached) return;
+    // The map may have lost the file's exceptions, too.
+    for (const std::string& exception : holder.asked.encrypt_except)
+      config::add_exception(plan.policies, cluster::kEncryptExceptions, exception);
     config::set_stage(plan.policies, cluster::Feature::kEncrypt, entry.prefix,
                       static_cast<cluster::RolloutStage>(entry.reached - 1));
     plan.kept_prefixes.push_back(entry.prefix);

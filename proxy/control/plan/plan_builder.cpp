@@ -18,6 +18,7 @@ void set_policies(relay::PoolPlan& pool, const config::PoolSettings& from,
                   cluster::KeyPolicies policies) {
   pool.keyring = codec::Keyring::select(policies.key_ids, from.available_keys());
   pool.policies = std::move(policies);
+  pool.compresses_hashes = from.compress_hashes;
   // The map may have these lists although the file lacks them. A replica would break their promise.
   pool.reads_from_replicas = from.reads_replicas() && !pool.has_leases() && !pool.has_near_cache();
 }

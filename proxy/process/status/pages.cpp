@@ -221,7 +221,11 @@ admin::PoliciesReply policies_reply(const relay::PoolPlan& pool) {
                              .rollout_state = pool.rollout.state,
                              .codec_epoch = pool.rollout.codec_epoch,
                              .lease_prefixes = pool.policies.lease_prefixes,
-                             .near_cache_prefixes = pool.policies.near_cache_prefixes};
+                             .near_cache_prefixes = pool.policies.near_cache_prefixes,
+                             .compress_except = pool.policies.compress_except,
+                             .encrypt_except = pool.policies.encrypt_except,
+                             .lease_except = pool.policies.lease_except,
+                             .compress_hashes = pool.compresses_hashes};
   for (const auto& [feature, prefix, stage] : pool.policies.prefixes) {
     auto& list = feature == cluster::Feature::kEncrypt ? reply.encrypt : reply.compress;
     list.push_back({prefix, config::stage_word(feature, stage)});

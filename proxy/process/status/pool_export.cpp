@@ -91,9 +91,30 @@ std::string exported_listen(const config::PoolSettings& own) {
   return addresses.empty() ? "" : "listen = " + addresses.front() + "\n";
 }
 
+/// Removes the exceptions that exempt no key. They exist between two steps, and in no valid file.
+std::string drop_unused_exceptions(cluster::KeyPolicies& policies) {
+  std::string comments;
+  for (const cluster::ExceptionList& list : cluster::kExceptionLists) {
+    cluster::KeyPolicies without = policies;
+    (without.*list.prefixes).clear();
+    for (const std::string& prefix : std::vector(list.in(policies))) {
+      const auto is_listed = [&](const cluster::KeyPolicies& in) {
+        return list.feature ? in.of(prefix).stage(*list.feature).has_value()
+                            : in.lease_prefix_number(prefix) != 0;
+      };
+      if (is_listed(without) && !is_listed(policies)) continue;
+      std::erase(policies.*list.prefixes, prefix);
+      comments +=
+          fmt::format("# {} in {} exempts no key now, and `quorate apply` would remove it.\n",
+                      config::toml_string(prefix), list.key);
+    }
+  }
+  return comments;
+}
+
 /// A file has one stage for each list. The highest stage stores no plaintext when it is applied.
-std::string exported_policies(const cluster::KeyPolicies& policies) {
-  std::string text;
+std::string exported_policies(cluster::KeyPolicies policies) {
+  std::string text = drop_unused_exceptions(policies);
   for (const auto feature : {cluster::Feature::kCompress, cluster::Feature::kEncrypt}) {
     const cluster::KeyPolicy all = policies.of_any_key("");
     const auto highest = feature == cluster::Feature::kEncrypt ? all.encrypt : all.compress;
@@ -110,6 +131,10 @@ std::string exported_policies(const cluster::KeyPolicies& policies) {
                         config::toml_of(prefixes), config::stage_word(feature, highest));
   }
   for (const cluster::PrefixList& list : cluster::kPrefixLists) {
+    if (!list.in(policies).empty())
+      text += fmt::format("{} = {}\n", list.key, config::toml_of(list.in(policies)));
+  }
+  for (const cluster::ExceptionList& list : cluster::kExceptionLists) {
     if (!list.in(policies).empty())
       text += fmt::format("{} = {}\n", list.key, config::toml_of(list.in(policies)));
   }

@@ -211,6 +211,7 @@ struct PoolPlan {
 
   cluster::KeyPolicies policies;  ///< for a client's key, ask relay::Values instead
   codec::Keyring keyring;         ///< the keys that `policies` names
+  bool compresses_hashes = false;
   cluster::Rollout rollout;
   std::vector<UnencryptedPrefix> unencrypted_prefixes;  ///< empty unless one refuses writes
   std::vector<std::string> kept_prefixes;  ///< `policies` has a higher stage for these than the map

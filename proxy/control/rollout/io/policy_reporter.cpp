@@ -16,13 +16,17 @@ void PolicyReporter::on_plan() {
     const config::PoolSettings* own = settings_.find_pool(pool.spec.name);
     if (own == nullptr || own->protocol != pool.spec.protocol) continue;
     keys_.push_back({serial, config::ids_of_entries(own->encrypt_keys)});
+    const auto fits = [&](const cluster::ListedPrefix& listed) {
+      return topology_.map().cluster_version >= kVersionOfAskedStages &&
+             (asked_bytes += listed.asked_bytes()) <= cluster::kMaxAskedBytes;
+    };
+    for (const std::string& prefix : own->encrypt_except) {
+      if (fits({.prefix = prefix})) keys_.back().asked_except.push_back(prefix);
+    }
     // A prefix that the map does not learn still has its MinimumStages.
     for (const cluster::ListedPrefix& listed : own->policies().prefixes) {
-      if (listed.feature == cluster::Feature::kEncrypt &&
-          topology_.map().cluster_version >= kVersionOfAskedStages &&
-          (asked_bytes += listed.asked_bytes()) <= cluster::kMaxAskedBytes) {
+      if (listed.feature == cluster::Feature::kEncrypt && fits(listed))
         keys_.back().asked.push_back(listed);
-      }
     }
     // A key that has left both the file and the map is retired, and no rollout may bring it back.
     for (const cluster::KeyId id : config::ids_of_entries(own->leaving_keys)) {

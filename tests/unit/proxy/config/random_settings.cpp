@@ -153,6 +153,7 @@ void Draw::draw_policies(PoolSettings& pool) {
     pool.limits.replay_deletes = false;
   } else {
     const PoolLimits defaults;
+    pool.compress_hashes = false;
     pool.limits.check_script_keys = defaults.check_script_keys;
     pool.limits.lease_wait = defaults.lease_wait;
     pool.limits.lease_timeout = defaults.lease_timeout;
@@ -168,6 +169,13 @@ void Draw::draw_policies(PoolSettings& pool) {
   }
   if (!pool.lease_prefixes.empty()) pool.lease_prefixes = {"e\"", "f${"};
   if (!pool.near_cache_prefixes.empty()) pool.near_cache_prefixes = {"", "g"};
+  const auto put_under = [](std::vector<std::string>& exceptions, const auto& prefixes) {
+    if (prefixes.empty()) exceptions.clear();
+    if (!exceptions.empty()) exceptions = {prefixes.front() + "x"};
+  };
+  put_under(pool.compress_except, pool.compress_prefixes);
+  put_under(pool.encrypt_except, pool.encrypt_prefixes);
+  put_under(pool.lease_except, pool.lease_prefixes);
 }
 
 PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {

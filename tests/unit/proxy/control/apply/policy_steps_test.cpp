@@ -62,8 +62,13 @@ std::string encrypting(const std::string& prefixes) {
 config::Settings random_policies(base::Random& random) {
   config::Settings file = file_with("");
   config::PoolSettings& pool = file.pools.front();
-  for (const char* prefix : {"", "a", "ab", "b"}) {
+  for (const char* prefix : {"", "a", "ab", "abc", "b"}) {
     const uint64_t list = random.below(*prefix == 0 ? 8 : 3);
+    const cluster::KeyPolicy wider = pool.policies().of(prefix);
+    if (wider.compress && list != 0 && random.below(2) == 0)
+      pool.compress_except.emplace_back(prefix);
+    if (wider.encrypt && list != 1 && random.below(2) == 0)
+      pool.encrypt_except.emplace_back(prefix);
     const cluster::KeyPolicy others = pool.policies().of_any_key(prefix);
     if (list == 0 && !others.encrypt) pool.compress_prefixes.emplace_back(prefix);
     if (list == 1 && !others.compress) pool.encrypt_prefixes.emplace_back(prefix);
@@ -108,6 +113,39 @@ TEST_CASE("a prefix passes each stage, and only the end of encryption stores pla
   CHECK(stages_between(encrypting("'a'"), encrypting("''")).find('!') == std::string::npos);
   CHECK(stages_between(encrypting("'a'"), encrypting("'ab'")).find('!') != std::string::npos);
   CHECK(stages_between("", kOldKey).empty());
+}
+
+TEST_CASE("an exception comes before its prefix; on live data its keys pass each stage") {
+  const std::string exempt = encrypting("'a'") + "encrypt_except = ['ab']";
+  CHECK(stages_between("", exempt) ==
+        "rollout --prefix ab --encrypt-except on; " + stages_between("", encrypting("'a'")));
+  CHECK(stages_between(encrypting("'a'"), exempt) ==
+        "rollout --prefix ab --encrypt-except on; rollout --prefix ab --encrypt write; "
+        "!rollout --prefix ab --encrypt read; reencrypt; !rollout --prefix ab --encrypt off; ");
+  CHECK(stages_between(exempt, encrypting("'a'")) ==
+        "rollout --prefix ab --encrypt read; rollout --prefix ab --encrypt write; reencrypt; "
+        "rollout --prefix ab --encrypt strict; rollout --prefix ab --encrypt-except off; ");
+  const std::string leased = "lease_prefixes = ['a']\nlease_except = ['ab']";
+  CHECK(stages_between("", leased) ==
+        "rollout --prefix ab --lease-except on; rollout --prefix a --leases on; ");
+  CHECK(stages_between(leased, "") ==
+        "rollout --prefix a --leases off; rollout --prefix ab --lease-except off; ");
+}
+
+TEST_CASE("the map refuses an exception that skips a stage or a rewrite") {
+  const auto is_refused = [](const std::string& from, const std::string& to) {
+    const cluster::ClusterMap map = map_of_file(file_with(from));
+    const cluster::Pool& pool = *map.find_pool("p");
+    return cluster::refusal_for(map,
+                                cluster::SetPolicies{pool.serial, pool.spec.policies,
+                                                     file_with(to).pools.front().policies(), false})
+        .has_value();
+  };
+  for (const std::string stage : {"read", "write", "strict"}) {
+    const std::string wide = encrypting("'a'") + "encrypt = '" + stage + "'\n";
+    CHECK(is_refused(wide, wide + "encrypt_except = ['ab']"));
+    CHECK(is_refused(wide + "encrypt_except = ['ab']", wide) == (stage != "read"));
+  }
 }
 
 TEST_CASE("a new key is last before it is first, and the old key leaves after the rewrite") {
@@ -169,7 +207,7 @@ TEST_CASE("the map accepts each step between random policies, also after an inte
   config::Settings file = random_policies(random);
   cluster::ClusterMap map = map_of_file(file);
   const cluster::KeyPolicies& now = map.find_pool("p")->spec.policies;
-  for (int round = 0; round < test::effort(150); ++round) {
+  for (int round = 0; round < test::effort(600); ++round) {
     INFO("round " << round);
     file = random_policies(random);
     const cluster::KeyPolicies first = now;
@@ -183,7 +221,9 @@ TEST_CASE("the map accepts each step between random policies, also after an inte
     for (size_t i = 0; i < std::min(interruption, steps.size()); ++i) {
       const cluster::KeyPolicies before = now;
       take_step(map, steps[i]);
-      for (const char* key : {"a", "ab", "b", "c"}) {
+      for (const char* key : {"a", "ab", "abc", "b", "c"}) {
+        CHECK(now.of(key).encrypt <= std::max(first.of(key).encrypt, wanted.of(key).encrypt));
+        CHECK(now.of(key).compress <= std::max(first.of(key).compress, wanted.of(key).compress));
         CHECK(now.of(key).encrypt >= std::min(first.of(key).encrypt, wanted.of(key).encrypt));
         if (before.of(key).encrypts() && !now.of(key).encrypts()) CHECK(steps[i].stores_plaintext);
       }
@@ -228,6 +268,11 @@ TEST_CASE("a file that applies at once may not skip a stage that stored values n
   const std::string read = strict + "encrypt = 'read'";
   const std::string keys = "encrypt_prefixes = ['a']\nencrypt_keys = ['id:00000002'";
   CHECK(verdict("", write).empty());
+  const std::string except = "\nencrypt_except = ['ab']";
+  CHECK(verdict(write, write + except) == "refused");
+  CHECK(verdict(read, write + except) == "rewrite!");
+  CHECK(verdict(strict + except, strict) == "refused");
+  CHECK(verdict(strict + except, write).empty());
   CHECK(verdict("compress_prefixes = ['a']", write).empty());
   CHECK(verdict(strict, keys + ", 'id:00000001']").empty());
   CHECK(verdict(write, strict) == "rewrite");
