@@ -11,6 +11,7 @@
 --            release KEY TOKEN       returns 1 if the lock was held
 --
 -- A fill returns 4 * the number of the prefix + link::FillOutcome, for each key with leases.
+-- With NX, it returns no outcome if the key has a value, and appends 0 if it has cut the TTL.
 --
 -- The record of a key is a hash. `count` is the number of misses without a fill. `busy` is 1 while
 -- readers should wait. The other fields are times of the server's clock:
@@ -138,7 +139,7 @@ local function shorten()
   local last = r.short > 0 and r.short or now < uncounted and now + timeout
   if not last then return end
   local left = call('PTTL', key)
-  if left == -1 or now + left > last then call('PEXPIREAT', key, last) end
+  if left == -1 or now + left > last then return call('PEXPIREAT', key, last) end
 end
 
 -- While a miss of its bucket may be uncounted, a fill uses up no lease: that may be the lease of
@@ -153,8 +154,18 @@ local function fill(...)
   call(...)
   r.wait, r.short = 0, now < r.doubt and now + wait or 0
   save()
-  shorten()
-  return r.short > 0 and 2 or 0
+  return r.short > 0 and 2 or 0, shorten()
+end
+
+local function set()
+  local is_nx = name == 'setnx'
+  for i = 7, name == 'set' and #ARGV or 0 do is_nx = is_nx or ARGV[i]:upper() == 'NX' end
+  if is_nx and call('EXISTS', key) == 1 then
+    if r.count > 0 and now >= uncounted then r.count = r.count - 1 save() end
+    return {}
+  end
+  local outcome, is_cut = fill(unpack(ARGV, 4))
+  return {4 * ARGV[3]:byte() + outcome, is_nx and is_cut and 0 or nil}
 end
 
 local function run()
@@ -181,7 +192,7 @@ local function run()
   elseif name == 'count' then
     return grant(call('EXISTS', key) == 1)
   elseif name:find('set') then
-    return {4 * ARGV[3]:byte() + fill(unpack(ARGV, 4))}
+    return set()
   elseif not record and (name == 'prepare' or name == 'release') then
     invalidate()
     return name == 'prepare' and ARGV[6] or 1

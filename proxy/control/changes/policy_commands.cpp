@@ -52,7 +52,7 @@ std::vector<std::string> effects_of_list(const cluster::PrefixList& list, bool i
   return {
       "A SET WITHOUT A MISS BEFORE IT STORES NOTHING, and deletes the key: list only cache-aside "
       "keys, and no sessions, locks or keys that a job warms up",
-      "a GET that misses may wait for up to lease_wait; SET with NX, XX or GET, INCR, scripts "
+      "a GET that misses may wait for up to lease_wait; locks, SET with XX or GET, INCR, scripts "
       "and all other data types are refused",
       "a value that is stale now stays until it expires or is deleted"};
 }

@@ -10,6 +10,29 @@
 
 namespace quorate::redis {
 
+namespace {
+
+std::string_view reply_to_fill(const FillCounter::Place& place, std::string_view outcomes) {
+  using Form = FillCounter::Place::Form;
+  if (place.form == Form::kPlain) return kOkReply;
+  const bool is_setnx = place.form == Form::kSetnx;
+  wire::RespCursor cursor(outcomes);
+  if (wire::RespElement code; cursor.read(code) && code.count == 1 && cursor.read(code)) {
+    const auto outcome = static_cast<link::FillOutcome>(
+        base::parse_integer<size_t>(code.text).value_or(0) % link::kFillOutcomeNames.size());
+    if (outcome == link::FillOutcome::kStored) return is_setnx ? ":1\r\n" : kOkReply;
+    // A lock would seem to be held for ever.
+    if (outcome == link::FillOutcome::kUnleased && !place.follows_miss) {
+      return "-ERR a SET with NX under lease_prefixes needs a miss before it; put locks and "
+             "counters into lease_except\r\n";
+    }
+  }
+  if (is_setnx) return ":0\r\n";
+  return place.is_resp3 ? "_\r\n" : "$-1\r\n";
+}
+
+}  // namespace
+
 bool count_fills(PoolRuntime& pool, std::string_view reply) {
   constexpr size_t kOutcomes = link::kFillOutcomeNames.size();
   const std::vector<std::string>& prefixes = pool.plan->policies.lease_prefixes;
@@ -31,7 +54,9 @@ std::string_view FillCounter::on_reply(Session&, std::string_view note, std::str
     return place;
   };
   const auto for_client = [&](std::string_view outcomes) {
-    return count_fills(relay_.pools[first_place().pool], outcomes) ? kOkReply : outcomes;
+    return count_fills(relay_.pools[first_place().pool], outcomes)
+               ? reply_to_fill(first_place(), outcomes)
+               : outcomes;
   };
   if (first_place().index == Place::kNoExec) return for_client(reply);
 

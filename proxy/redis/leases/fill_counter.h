@@ -1,5 +1,6 @@
 // FillCounter: the hook that counts the outcomes in the script's reply to a fill, and gives the
-// client the OK of its own command.
+// client the reply of its own command. A fill with NX may be a lock, so it succeeds only if the
+// value was stored as the client has asked.
 #pragma once
 
 #include <cstdint>
@@ -19,9 +20,13 @@ class FillCounter final : public session::ReplyHandler {
   /// A note is a sequence of places, in the order of the reply.
   struct Place {
     static constexpr uint32_t kNoExec = UINT32_MAX;
+    enum class Form : uint8_t { kPlain, kSetWithNx, kSetnx };
 
     cluster::PoolId pool{};
     uint32_t index = kNoExec;  ///< in the reply of EXEC
+    Form form = Form::kPlain;
+    bool is_resp3 = false;
+    bool follows_miss = false;  ///< see LeaseWaits::has_missed()
 
     std::string_view note() const { return {reinterpret_cast<const char*>(this), sizeof *this}; }
   };

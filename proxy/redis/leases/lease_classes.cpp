@@ -18,10 +18,15 @@ LeaseClass class_of_fill(std::string_view expiry) {
 }
 
 LeaseClass class_of_set(Arguments arguments) {
-  const Arguments options = arguments.subspan(3);
+  Arguments options = arguments.subspan(3);
   const auto is = [&](size_t index, std::string_view word) {
     return wire::is_option(options[index], word);
   };
+  if (!options.empty() && is(0, "NX")) {
+    options = options.subspan(1);
+  } else if (!options.empty() && is(options.size() - 1, "NX")) {
+    options = options.first(options.size() - 1);
+  }
   if (options.empty() || (options.size() == 1 && is(0, "KEEPTTL"))) return LeaseClass::kFill;
   if (options.size() != 2) return LeaseClass::kRefused;
   const bool expires = is(0, "EX") || is(0, "PX") || is(0, "EXAT") || is(0, "PXAT");
@@ -35,6 +40,7 @@ LeaseClass lease_class_of(const wire::CommandSpec& spec, Arguments arguments) {
   switch (spec.id) {
     case kGet: return LeaseClass::kGet;
     case kSet: return class_of_set(arguments);
+    case kSetnx: return LeaseClass::kFill;
     case kSetex:
     case kPsetex: return class_of_fill(arguments[2]);
     case kMset: return arguments.size() % 2 != 0 ? LeaseClass::kFill : LeaseClass::kUnchanged;

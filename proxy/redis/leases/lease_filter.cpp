@@ -80,6 +80,8 @@ DispatchResult LeaseFilter::run(const Command& command, const Next& next) {
     return replies_.refuse_and_abort(session, *refusal);
   const DispatchResult progress =
       in_multi(session) ? queue(command, kind, next) : send(command, kind, keys);
+  if (kind == LeaseClass::kFill && progress.is_done())
+    waits_.forget_miss(session, command.arguments[1]);
   trim_scratch(call_);
   return progress;
 }
@@ -104,6 +106,23 @@ void LeaseFilter::make_call(const Command& command, LeaseClass kind) {
   append_lease_call(call_, relay_, pool, words);
 }
 
+FillCounter::Place LeaseFilter::place_of_fill(const Command& command) const {
+  using Form = FillCounter::Place::Form;
+  const Session& session = command.session;
+  FillCounter::Place place{.pool = session.pool, .is_resp3 = is_resp3(session)};
+  if (in_multi(session)) place.index = next_index_in(*session.transaction);
+  const auto is_nx = [](std::string_view word) { return wire::is_option(word, "NX"); };
+  if (command.spec.id == wire::RedisCommand::kSetnx) {
+    place.form = Form::kSetnx;
+  } else if (command.spec.id == wire::RedisCommand::kSet &&
+             std::ranges::any_of(command.arguments.subspan(3), is_nx)) {
+    place.form = Form::kSetWithNx;
+  }
+  place.follows_miss =
+      place.form != Form::kPlain && waits_.has_missed(session, command.arguments[1]);
+  return place;
+}
+
 DispatchResult LeaseFilter::queue(const Command& command, LeaseClass kind, const Next& next) {
   Session& session = command.session;
   make_call(command, kind);
@@ -111,7 +130,7 @@ DispatchResult LeaseFilter::queue(const Command& command, LeaseClass kind, const
   session.transaction->runs_script = true;
   const auto pass = [&] { return next({session, command.spec, command.arguments, call_}); };
   if (kind != LeaseClass::kFill) return pass();
-  const FillCounter::Place place{session.pool, next_index_in(*session.transaction)};
+  const FillCounter::Place place = place_of_fill(command);
   return queue_with_note(relay_, replies_, session, fill_counter_, place.note(), pass);
 }
 
@@ -132,7 +151,7 @@ DispatchResult LeaseFilter::send(const Command& command, LeaseClass kind,
   }
   const auto pass = [&] { return forward(command, kind, *backend); };
   if (kind != LeaseClass::kFill) return pass();
-  const FillCounter::Place place{id};
+  const FillCounter::Place place = place_of_fill(command);
   return send_with_hook(session, fill_counter_, place.note(), pass);
 }
 

@@ -30,7 +30,7 @@ struct LeaseFilterDependencies {
   OwnReplies& replies_;
   Databases& databases_;
   CrossPoolCommands& splitter_;
-  const LeaseWaits& waits_;
+  LeaseWaits& waits_;
 };
 
 class LeaseFilter final : public Filter, LeaseFilterDependencies {
@@ -44,6 +44,7 @@ class LeaseFilter final : public Filter, LeaseFilterDependencies {
  private:
   /// Puts the call of the script into call_.
   void make_call(const Command& command, LeaseClass kind);
+  FillCounter::Place place_of_fill(const Command& command) const;
   DispatchResult queue(const Command& command, LeaseClass kind, const Next& next);
   DispatchResult send(const Command& command, LeaseClass kind, const wire::KeyWalk& keys);
   DispatchResult forward(const Command& command, LeaseClass kind, link::Backend& backend);

@@ -23,6 +23,11 @@ constexpr size_t kLeaseWaitsDivisor = 32;
 constexpr size_t kBusyLeaseLinkBytes = 256 * limits::kKiB;
 /// The readers of a backlog that each poll sends to a busy link, so that they cannot starve.
 constexpr size_t kDueLeaseReaders = 4;
+constexpr size_t kRememberedMisses = 16384;
+
+size_t hash_of_miss(const Session& session, std::string_view key) {
+  return std::hash<std::string_view>()(key) + session.client_id;
+}
 
 }  // namespace
 
@@ -57,6 +62,9 @@ bool LeaseWaits::take_reply(Session& session, link::Link& link, std::string_view
       session.id, pending.slot, link.flavor(),
       relay_.turn.now() + std::min(backend.limits().lease_wait, backend.limits().wait_limit())};
   if (!call) {
+    const size_t hash = hash_of_miss(session, name.key);
+    misses_.resize(kRememberedMisses);
+    misses_[hash % kRememberedMisses] = hash;
     // The script reads the key on a link that tracks nothing.
     if (session.tracking != nullptr) invalidations_.on_untracked(session, pending.slot, request);
     ask(name, reader);
@@ -69,6 +77,15 @@ bool LeaseWaits::take_reply(Session& session, link::Link& link, std::string_view
   if (call->front() != "miss" || !left) return false;  // a server that is not Redis
   wait(name, reader, std::chrono::milliseconds(*left));
   return true;
+}
+
+bool LeaseWaits::has_missed(const Session& session, std::string_view key) const {
+  const size_t hash = hash_of_miss(session, key);
+  return !misses_.empty() && misses_[hash % kRememberedMisses] == hash;
+}
+
+void LeaseWaits::forget_miss(const Session& session, std::string_view key) {
+  if (has_missed(session, key)) misses_[hash_of_miss(session, key) % kRememberedMisses] = 0;
 }
 
 bool LeaseWaits::may_wait(const Reader& reader) {

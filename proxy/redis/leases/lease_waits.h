@@ -34,6 +34,10 @@ class LeaseWaits final : public Receiver {
   bool take_reply(Session& session, link::Link& link, std::string_view reply);
   /// Returns true if so many readers wait that no further GET must begin.
   bool is_full() const;
+  /// Returns true if a GET of this client has missed the key, even if the server has lost the lease
+  /// since. A later miss of any key can displace that knowledge.
+  bool has_missed(const Session& session, std::string_view key) const;
+  void forget_miss(const Session& session, std::string_view key);
 
   void on_reply(link::Link& link, link::Pending& poll, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& poll, RequestEnd end) override;
@@ -89,6 +93,7 @@ class LeaseWaits final : public Receiver {
   base::Slab<Awaited> awaited_;
   std::map<Name, base::SlabId> ids_;
   std::map<cluster::BackendId, Backlog> backlogs_;
+  std::vector<size_t> misses_;  // hashes of client and key; empty before the first miss
   size_t bytes_ = 0;
   base::Instant next_poll_ = base::kNever;
   std::string request_;  // scratch buffer
