@@ -27,6 +27,17 @@ bool may_be_number(std::string_view value) {
   return value.size() <= kLongestNumber && value.find_first_not_of("0123456789+-.eE") == value.npos;
 }
 
+/// Calls `use` with the associated data. That of a string begins with kMagic, and that of a field
+/// has the length of the key's name. So no two places have the same data.
+auto with_associated_data(std::string_view stored, std::string_view name, Field field, auto use) {
+  const std::string_view header = stored.substr(0, kHeaderAndKeyIdBytes);
+  if (!field) return use(Xaes::AssociatedData{header, name});
+  char start[5] = {'H'};
+  for (size_t i = 1; i < sizeof start; ++i)
+    start[i] = static_cast<char>(name.size() >> (32 - 8 * i));
+  return use(Xaes::AssociatedData{{start, sizeof start}, header, name, *field});
+}
+
 }  // namespace
 
 std::optional<Format> format_of(std::string_view stored) {
@@ -67,10 +78,10 @@ std::string describe(DecodeError error, std::string_view stored) {
 }
 
 std::string_view ValueCodec::encode(KeyPolicy policy, const Keyring& keyring, std::string_view name,
-                                    std::string_view value) {
+                                    std::string_view value, Field field) {
   if (policy.encrypts()) {
     ASSERT(!keyring.keys.empty());
-    return encrypt(keyring.keys.front(), name, value);
+    return encrypt(keyring.keys.front(), name, value, field);
   }
   if (policy.compresses()) {
     if (const auto compressed = compress(value)) return *compressed;
@@ -83,9 +94,10 @@ std::string_view ValueCodec::encode(KeyPolicy policy, const Keyring& keyring, st
 base::Result<std::string_view, DecodeError> ValueCodec::decode(bool is_strict,
                                                                const Keyring& keyring,
                                                                std::string_view name,
-                                                               std::string_view stored) {
+                                                               std::string_view stored,
+                                                               Field field) {
   const auto format = format_of(stored);
-  if (format == Format::kEncrypted) return decrypt(keyring, name, stored);
+  if (format == Format::kEncrypted) return decrypt(keyring, name, stored, field);
   if (is_strict) return Failure{DecodeError::kNotEncrypted};
   if (!stored.starts_with(kMagic)) return stored;
   if (format == Format::kCompressed) return decompress(stored.substr(kHeaderBytes));
@@ -153,32 +165,36 @@ base::Result<std::string_view, DecodeError> ValueCodec::decompress(std::string_v
 
 // --- encryption ---
 
-std::string_view ValueCodec::encrypt(const Key& key, std::string_view name,
-                                     std::string_view value) {
+std::string_view ValueCodec::encrypt(const Key& key, std::string_view name, std::string_view value,
+                                     Field field) {
   char* out = begin_value(Format::kEncrypted, kMaxOverhead - kHeaderBytes + value.size());
   for (int shift = 24; shift >= 0; shift -= 8) {
     *out++ = static_cast<char>(static_cast<uint32_t>(key.id) >> shift);
   }
   take_nonce(out);
-  cipher_of(key).encrypt({out, Xaes::kNonceBytes}, {{encoded_.data(), kHeaderAndKeyIdBytes}, name},
-                         value, out + Xaes::kNonceBytes);
+  with_associated_data(encoded_, name, field, [&](Xaes::AssociatedData data) {
+    cipher_of(key).encrypt({out, Xaes::kNonceBytes}, data, value, out + Xaes::kNonceBytes);
+  });
   return {encoded_.data(), kMaxOverhead + value.size()};
 }
 
 base::Result<std::string_view, DecodeError> ValueCodec::decrypt(const Keyring& keyring,
                                                                 std::string_view name,
-                                                                std::string_view stored) {
+                                                                std::string_view stored,
+                                                                Field field) {
   const auto id = key_id_of(stored);
   if (!id || stored.size() < kMaxOverhead) return Failure{DecodeError::kNotAuthentic};
   const Key* key = keyring.find(*id);
   if (key == nullptr) return Failure{DecodeError::kUnknownKey};
   const size_t size = stored.size() - kMaxOverhead;
   char* out = room_for(decoded_, size);
-  if (!cipher_of(*key).decrypt(stored.substr(kHeaderAndKeyIdBytes, Xaes::kNonceBytes),
-                               {stored.substr(0, kHeaderAndKeyIdBytes), name},
-                               stored.substr(kHeaderAndKeyIdBytes + Xaes::kNonceBytes), out)) {
-    return Failure{DecodeError::kNotAuthentic};
-  }
+  const bool is_authentic =
+      with_associated_data(stored, name, field, [&](Xaes::AssociatedData data) {
+        return cipher_of(*key).decrypt(stored.substr(kHeaderAndKeyIdBytes, Xaes::kNonceBytes), data,
+                                       stored.substr(kHeaderAndKeyIdBytes + Xaes::kNonceBytes),
+                                       out);
+      });
+  if (!is_authentic) return Failure{DecodeError::kNotAuthentic};
   return std::string_view(out, size);
 }
 

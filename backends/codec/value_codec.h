@@ -5,7 +5,7 @@
 //   format 0   the value; only for a value that itself begins with these four bytes
 //   format 1   one zstd frame with a checksum
 //   format 2   key id 4 | nonce 24 | ciphertext | tag 16. The associated data is all before the
-//              nonce, and the key's name. So a value cannot be moved to another key.
+//              nonce, and the key's name, and in a hash also the field. So a value cannot be moved.
 //
 // A value without the header is stored as it is. Stored values are hostile. One thread uses a
 // codec, and a warm codec allocates nothing.
@@ -50,6 +50,9 @@ std::optional<KeyId> key_id_of(std::string_view stored);
 /// Returns the most bytes that an attempt to decompress the value makes; 0 for another format.
 size_t decompression_work(std::string_view stored);
 
+/// The field of a hash that has a value, or nullopt for the value of a string.
+using Field = std::optional<std::string_view>;
+
 enum class DecodeError : uint8_t {
   kMalformed,
   kNotAuthentic,  ///< the value was changed, or belongs to another key
@@ -70,11 +73,11 @@ class ValueCodec {
   /// Returns the stored value: `value` itself, or a view that lasts until the next encode().
   /// REQUIRES: if the policy encrypts, `keyring` has a key.
   std::string_view encode(KeyPolicy policy, const Keyring& keyring, std::string_view name,
-                          std::string_view value);
+                          std::string_view value, Field field = {});
   /// Returns the client's value: a part of `stored`, or a view that lasts until the next decode().
   base::Result<std::string_view, DecodeError> decode(bool is_strict, const Keyring& keyring,
-                                                     std::string_view name,
-                                                     std::string_view stored);
+                                                     std::string_view name, std::string_view stored,
+                                                     Field field = {});
 
   /// Frees the buffers that a large value has left. Ends all views.
   void trim();
@@ -93,9 +96,10 @@ class ValueCodec {
 
   std::optional<std::string_view> compress(std::string_view value);
   base::Result<std::string_view, DecodeError> decompress(std::string_view frame);
-  std::string_view encrypt(const Key& key, std::string_view name, std::string_view value);
+  std::string_view encrypt(const Key& key, std::string_view name, std::string_view value,
+                           Field field);
   base::Result<std::string_view, DecodeError> decrypt(const Keyring& keyring, std::string_view name,
-                                                      std::string_view stored);
+                                                      std::string_view stored, Field field);
   /// Writes the header to encoded_, and returns the room for `size` bytes behind it.
   char* begin_value(Format format, size_t size);
   Xaes& cipher_of(const Key& key);

@@ -113,6 +113,7 @@ constexpr auto kWordsOfKinds = [] {
       {kCannotBeScanned, "*cannot be scanned*"},
       {kCannotDecrypt, "*cannot decrypt *"},
       {kCannotDecode, "*cannot decode *"},
+      {kTooLargeToDecode, "*a reply with values under * is too large*"},
       {kNotInQuorumPool, "*consistency is \"quorum\"*"},
   });
 }();

@@ -108,6 +108,7 @@ enum class ErrorKind : uint8_t {
   kCannotBeScanned,
   kCannotDecrypt,
   kCannotDecode,
+  kTooLargeToDecode,
   kNotInQuorumPool,
 
   kCount

@@ -130,7 +130,8 @@ DispatchResult Dispatcher::dispatch(const Command& command) {
     if (session.in_subscriber_mode()) {
       if (const Stop stop = connection_.pubsub.check_subscriber_mode(command)) return *stop;
     }
-    if (const auto error = session.user != nullptr ? Users::violation(command) : std::nullopt) {
+    const bool checks_user = session.user != nullptr && !session.is_renaming();
+    if (const auto error = checks_user ? Users::violation(command) : std::nullopt) {
       connection_.transactions.on_refused(session, &command.spec);
       return shared_.replies.refuse(session, *error);
     }

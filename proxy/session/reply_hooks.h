@@ -98,6 +98,7 @@ class ReplyHooks {
   void clear_exec_notes();
 
   std::unique_ptr<OpenWrites> writes;  ///< exists once a near cache had to hear of a write
+  bool is_renaming = false;            ///< see Session::is_renaming()
 
  private:
   struct ExecNote {

@@ -331,6 +331,8 @@ struct Session : link::Channel, SlowPathFlags {
   bool uploads_to(const link::Link& link) const { return large != nullptr && large->link == &link; }
   /// Returns true if the current command visits several backends, or many topics, in steps.
   bool has_steps() const { return blocked != nullptr || dump != nullptr || has_topics_left(); }
+  /// Returns true if the waiting command has begun (proxy/redis/codec/rename_filter.h).
+  bool is_renaming() const { return hooks != nullptr && hooks->is_renaming; }
   bool has_topics_left() const { return subscriber != nullptr && subscriber->rest != nullptr; }
   /// Returns true if the current command blocks or may still block, also by CLIENT PAUSE.
   bool is_blocked() const { return wait == Wait::kBlocked || wait == Wait::kPaused; }

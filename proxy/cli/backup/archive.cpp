@@ -28,9 +28,15 @@ namespace {
 constexpr std::string_view kArchiveName = "quorate-backup";
 constexpr int kPlainFormat = 1;
 constexpr int kRawFormat = 2;
+constexpr int kRawHashesFormat = 3;
 constexpr size_t kFrameHeadBytes = 8;
 constexpr size_t kDigestBytes = 32;
 constexpr size_t kPieceBytes = size_t{128} << 10;
+
+int format_for(const Label& label) {
+  if (!label.policies) return kPlainFormat;
+  return label.policies->compress_hashes ? kRawHashesFormat : kRawFormat;
+}
 
 std::string skippable_frame(std::string_view content) {
   std::string frame;
@@ -79,9 +85,8 @@ ArchiveWriter::ArchiveWriter(const std::string& path, const Label& label)
       buffer_(kPieceBytes, '\0') {
   ASSERT(zstd_ != nullptr);
   zstd_result(ZSTD_CCtx_setParameter(zstd_.get(), ZSTD_c_checksumFlag, 1), file_);
-  std::string lines =
-      fmt::format("{} {} {} {} {}\n", kArchiveName, label.policies ? kRawFormat : kPlainFormat,
-                  label.protocol, label.pool, label.began_ms);
+  std::string lines = fmt::format("{} {} {} {} {}\n", kArchiveName, format_for(label),
+                                  label.protocol, label.pool, label.began_ms);
   if (label.policies) lines += common::write_json(*label.policies) + "\n";
   put(skippable_frame(lines));
 }
@@ -130,7 +135,8 @@ ArchiveReader::ArchiveReader(const std::string& path, const RetryPolicy& retry_p
   if (file_.read(end, kPieceBytes) != checksum.frame()) {
     throw Error(path + " is truncated or damaged: its checksum is wrong");
   }
-  if (std::string line; format == kRawFormat && std::getline(words >> std::ws, line)) {
+  if (std::string line; (format == kRawFormat || format == kRawHashesFormat) &&
+                        std::getline(words >> std::ws, line)) {
     auto policies = common::read_json<admin::PoliciesReply>(line);
     if (policies) label_.policies = std::move(policies).value();
   }

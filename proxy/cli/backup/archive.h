@@ -1,7 +1,8 @@
 // The file of a backup. It has three zstd frames (RFC 8878), and `zstd -d` prints only the second:
 //
 //   skippable    a line: "quorate-backup 1 PROTOCOL POOL BEGAN_MS". Format 2 holds stored
-//                values, and has a second line: the pool's key policies, in JSON
+//                values, and has a second line: the pool's key policies, in JSON. Format 3 is the
+//                same with compress_hashes, which release 0.3.0 would restore as stored bytes
 //   compressed   the commands, with zstd's checksum
 //   skippable    the SHA-256 of all bytes before this frame
 #pragma once

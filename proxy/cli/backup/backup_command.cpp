@@ -35,8 +35,10 @@ class Backup {
         retry_policy_(command.retry_policy),
         pool_(open_pool(options_, retry_policy_)) {
     require_replaceable(options_.file, pool_);
-    // Without QUORATE RAW, the read of a key that has just gone would take a lease.
-    pool_.endpoint.is_raw = saves_stored_values() || !pool_.policies.lease_prefixes.empty();
+    // Without QUORATE RAW, the read of a key that has just gone would take a lease. And the pool
+    // would have to decode a hash of any size.
+    pool_.endpoint.is_raw = saves_stored_values() || !pool_.policies.lease_prefixes.empty() ||
+                            (!pool_.policies.compress.empty() && !pool_.endpoint.is_memcached);
     begin_archive();
   }
 
@@ -97,9 +99,9 @@ class Backup {
   }
 
   /// Returns false for a value that is left out. Throws for plaintext that nobody expects.
-  bool may_save(const std::string& key, std::string_view stored) {
+  bool may_save(const std::string& key, bool is_encrypted) {
     const cluster::KeyPolicy policy = pool_.policies_for(key).of(key);
-    if (!policy.encrypt || codec::key_id_of(stored)) return true;
+    if (!policy.encrypt || is_encrypted) return true;
     if (policy.is_strict()) {  // a restore would encrypt the value, and so make it valid
       ++left_out_["whose value is not encrypted, although encrypt is \"strict\""];
       return false;
@@ -158,10 +160,7 @@ class Backup {
       for (size_t i = 0; i < listed.size(); ++i) {
         if (leaves_out(listed[i])) continue;
         keys.push_back(listed[i]);
-        // A value that is stored small may be read large.
-        const bool may_grow =
-            !pool_.endpoint.is_raw && pool_.policies_for(listed[i]).of(listed[i]).compress;
-        types.push_back(may_grow ? "" : listed_types[i]);
+        types.push_back(listed_types[i]);
       }
       idle->begin(0, keys, types);
       busy->finish(sink_for(0));
@@ -196,24 +195,29 @@ class Backup {
       for (Record& record : records) {
         if (pool_.endpoint.is_raw && !saves_stored_values()) decompress(record);
         save(database, record);
+        record.commands.clear();  // a value that is stored small may be large now
       }
       progress_.advance(records.size());
     };
   }
 
   void decompress(Record& record) {
-    if (!record.is_string() || !pool_.policies_for(record.key).of(record.key)) return;
-    std::string& stored = record.commands[0][2];
-    const auto value = codec_.decode(false, {}, record.key, stored);
-    if (!value.ok())
-      throw Error(named_key(record.key) + ": " + codec::describe(value.error(), stored));
-    stored = std::string(value.value());
+    if (!pool_.policies_for(record.key).of(record.key)) return;
+    keys::for_each_value(record, [&](std::string& stored) {
+      const auto value = codec_.decode(false, {}, record.key, stored);
+      if (!value.ok())
+        throw Error(named_key(record.key) + ": " + codec::describe(value.error(), stored));
+      stored = std::string(value.value());
+    });
   }
 
   void save(uint32_t database, const Record& record) {
     if (!record.exists()) return;  // it has gone meanwhile, or is an orphaned key
-    const Words& first = record.commands.front();
-    if (!may_save(record.key, record.is_string() ? std::string_view(first[2]) : "")) return;
+    bool is_encrypted = record.is_string() || record.is_hash();
+    keys::for_each_value(record, [&](const std::string& stored) {
+      is_encrypted &= codec::key_id_of(stored).has_value();
+    });
+    if (!may_save(record.key, is_encrypted)) return;
     if (std::exchange(database_, database) != database) save({"SELECT", std::to_string(database)});
     for (const Words& words : record.commands) save(words);
     ++saved_;
@@ -239,7 +243,7 @@ class Backup {
       std::erase_if(keys, [this](const std::string& key) { return leaves_out(key); });
       store.read(keys, [this](const Item& item) {
         // A restore would make a stale item look fresh.
-        if (item.is_stale || !may_save(item.key, item.value)) return;
+        if (item.is_stale || !may_save(item.key, codec::key_id_of(item.value).has_value())) return;
         std::string bytes;
         append_item(bytes, item, false);
         archive_->append(bytes);

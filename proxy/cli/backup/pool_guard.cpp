@@ -145,10 +145,10 @@ void require_storable(const PoolAccess& pool, const Record& record) {
   const std::string& key = record.key;
   if (!record.exists()) return;
   if (pool.byzantine_pools.contains(pool.holder_of(key))) require_small_string(pool, record);
-  if (record.is_string() || !pool.policies_for(key).of(key).encrypt) return;
-  throw Error(
-      fmt::format("{} is not a string, and the encrypt_prefixes of pool {} take only strings",
-                  named_key(key), pool.holder_of(key)));
+  if (record.is_string() || record.is_hash() || !pool.policies_for(key).of(key).encrypt) return;
+  throw Error(fmt::format(
+      "{} is not a string or a hash, and the encrypt_prefixes of pool {} take only these",
+      named_key(key), pool.holder_of(key)));
 }
 
 }  // namespace quorate::backup

@@ -158,21 +158,21 @@ class Reencryption {
       failures_.push_back({printable(key), database_, reason});
     };
     pool_.endpoint.is_raw = true;
-    keys::Rewriter rewriter(pool_.endpoint, policies(), pool_.reads_replicas, retry_policy_,
-                            on_failure);
+    keys::Rewriter rewriter(pool_.endpoint, policies(), pool_.reads_replicas,
+                            pool_.policies.compress_hashes, retry_policy_, on_failure);
     if (!is_first) rewriter.stop_compressing();
     const char* verb = is_first ? "rewriting" : "checking";
-    pool_.endpoint.is_memcached ? pass_items(rewriter, verb) : pass_strings(rewriter, verb);
+    pool_.endpoint.is_memcached ? pass_items(rewriter, verb) : pass_keys(rewriter, verb);
   }
 
-  void pass_strings(keys::Rewriter& rewriter, const char* verb) {
+  void pass_keys(keys::Rewriter& rewriter, const char* verb) {
     Keyspace keyspace(pool_.endpoint, retry_policy_);
     progress_.begin(verb, keyspace.size());
     for (const uint32_t databases = keyspace.count_databases(); database_ < databases;
          ++database_) {
       keyspace.scan(database_, [&](Words& keys) {
         keep_listed(keys);
-        rewritten_ += rewriter.rewrite_strings(database_, keys);
+        rewritten_ += rewriter.rewrite_keys(database_, keys);
         return true;
       });
     }
@@ -207,7 +207,7 @@ class Reencryption {
     const control::OperatorRequest request{
         .action = "pool reencrypt",
         .pool = pool_.name,
-        .texts = {{"epoch", std::to_string(pool_.policies.rollout_epoch)}},
+        .texts = {{"epoch", std::to_string(pool_.policies.rollout_epoch)}, {"hashes", "on"}},
         .dry_run = is_dry_run};
     const cli::AdminAnswer answer =
         cli::admin_post(options_.admin, "/api/v1/change", common::write_json(request));

@@ -145,20 +145,25 @@ class RestoreComparison {
   }
 
   bool has_value(const Record& wanted, const Record& found) {
+    const auto is_same = [&](std::string_view stored, std::string_view value) {
+      return is_same_value(wanted.key, stored, value);
+    };
     if (!wanted.is_string() || !found.is_string()) {
       if (wanted.commands[0][0] == "RESTORE") has_opaque_values_ = true;
       return are_alike(wanted, found, INT64_MAX) ||
-             keys::have_same_lasting_fields(wanted, found, latest_passed_expiry_ms());
+             keys::have_same_lasting_fields(wanted, found, latest_passed_expiry_ms(), is_same);
     }
     if (pool_.endpoint.is_memcached && wanted.commands[1] != found.commands[1]) return false;
-    const std::string& stored = wanted.commands[0][2];
-    const std::string& value = found.commands[0][2];
-    if (!saved_.of(wanted.key) || !codec::format_of(stored)) return stored == value;
+    return is_same(wanted.commands[0][2], found.commands[0][2]);
+  }
+
+  bool is_same_value(const std::string& key, std::string_view stored, std::string_view value) {
+    if (!saved_.of(key) || !codec::format_of(stored)) return stored == value;
     if (codec::key_id_of(stored)) {  // only the proxies have the key
       has_opaque_values_ = true;
       return stored.size() == value.size() + codec::kMaxOverhead;
     }
-    const auto decoded = codec_.decode(false, {}, wanted.key, stored);
+    const auto decoded = codec_.decode(false, {}, key, stored);
     return decoded.ok() && decoded.value() == value;
   }
 
@@ -356,7 +361,8 @@ class Restore {
           continue;
         }
         require_storable(pool_, record);
-        if (record.is_string()) require_decodable(record.key, record.commands[0][2]);
+        keys::for_each_value(
+            record, [&](const std::string& value) { require_decodable(record.key, value); });
         highest = std::max(highest, database);
       }
     });
@@ -377,7 +383,7 @@ class Restore {
       std::vector<Outcome*> open = keep_unwritten(records, outcomes);
       if (!options_.replaces) keep_existing(database, records, open);
       for (Record& record : records) {
-        if (record.is_string()) escape(record.key, record.commands[0][2]);
+        keys::for_each_value(record, [&](std::string& value) { escape(record.key, value); });
       }
       write_intact(database, records, open);
       progress_.advance(outcomes.size());
@@ -411,6 +417,8 @@ class Restore {
     } catch (const Error& error) {
       if (!tells_of_damage(error.what())) throw;
       if (records.size() == 1) {
+        // The other commands of a hash have written a part of it.
+        if (records[0].is_hash()) keyspace_.write(database, std::vector<Record>{{records[0].key}});
         *outcomes[0] = Outcome::kDamaged;
         return progress_.note(error.what());
       }

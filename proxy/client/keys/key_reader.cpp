@@ -18,6 +18,10 @@ constexpr uint64_t kListedBytes = uint64_t{8} << 10;
 
 bool is_unknown_command(const RespTree& reply) { return reply.is_error("ERR unknown command"); }
 
+bool is_too_large_to_decode(const RespTree& reply) {
+  return reply.is_error() && base::tells_of(reply.text, base::ErrorKind::kTooLargeToDecode);
+}
+
 /// `times` has an expiry for each field of the hash. -1 is never, and another negative one is past.
 void add_expiries_of_fields(const std::vector<int64_t>& times, Record& hash) {
   std::vector<Words> added;
@@ -168,6 +172,8 @@ std::optional<Record> KeyReader::receive_record(Wanted& wanted) {
   const bool is_transaction = is_read_in_transaction(wanted.type);
   RespTree value = is_transaction ? receive_transaction(wanted) : server_.receive();
   const int64_t expires_ms = is_transaction ? wanted.expires_ms : receive_expiry(wanted.key);
+  if (wanted.type == "hash" && is_too_large_to_decode(value))
+    value = read_field_by_field(wanted.key);
   if (value.is_error()) {
     if (value.text == "ERR no such key") return Record{wanted.key};
     if (value.text.starts_with("WRONGTYPE") && ++wanted.changes < kMaxNewTypes) return std::nullopt;
@@ -181,9 +187,31 @@ std::optional<Record> KeyReader::receive_record(Wanted& wanted) {
   return record_of(wanted.type, wanted.key, std::move(value), expires_ms);
 }
 
+RespTree KeyReader::read_field_by_field(const std::string& key) {
+  constexpr size_t kFieldsAtOnce = 16;
+  const RespTree fields = side_.require(side_.ask({"HKEYS", key}), named_key(key));
+  RespTree pairs{.kind = RespTree::Kind::kArray};
+  for (std::span<const RespTree> rest = fields.elements; !rest.empty();) {
+    const auto some = rest.first(std::min(rest.size(), kFieldsAtOnce));
+    std::vector<Words> commands;
+    for (const RespTree& name : some) commands.push_back({"HGET", key, name.text});
+    side_.send(commands);
+    for (const RespTree& name : some) {
+      RespTree value = side_.receive_about(key);
+      if (!value.is_text()) continue;
+      pairs.elements.push_back(name);
+      pairs.elements.push_back(std::move(value));
+    }
+    rest = rest.subspan(some.size());
+  }
+  return pairs;
+}
+
 RespTree KeyReader::receive_transaction(Wanted& wanted) {
   for (int queued = 0; queued < 3; ++queued) server_.receive_about(wanted.key);
-  RespTree replies = server_.receive_about(wanted.key);
+  RespTree replies = server_.receive();
+  if (is_too_large_to_decode(replies)) return replies;
+  if (replies.is_error()) server_.refuse(replies.text, named_key(wanted.key));
   wanted.expires_ms = number_in(element(replies, 1));
   return std::move(element(replies, 0));
 }

@@ -72,6 +72,9 @@ class KeyReader {
   void fetch(std::span<Wanted> keys, const Sink& sink);
   /// Returns nothing if the key must be read again.
   std::optional<Record> receive_record(Wanted& wanted);
+  /// Returns what HGETALL would, for a hash that a pool cannot decode at once. This is not the
+  /// value of one moment, and so serves only comparisons: a backup reads stored values.
+  RespTree read_field_by_field(const std::string& key);
   /// Returns the reply of the read in a transaction, and sets the key's expiry.
   RespTree receive_transaction(Wanted& wanted);
   void ask_expiry(const std::string& key, std::vector<Words>& commands) const;

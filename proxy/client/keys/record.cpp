@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "backends/codec/value_codec.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
@@ -148,7 +149,7 @@ void add_collection(std::string_view type, RespTree value, Record& record) {
       record.commands.push_back({verb, record.key});
       bytes = 0;
     }
-    bytes += first.size() + second.size();
+    bytes += first.size() + std::max(second.size(), codec::decompression_work(second));
     Words& words = record.commands.back();
     if (type == "zset") words.push_back(shortest_score(second));
     words.push_back(std::move(first));
@@ -269,9 +270,15 @@ bool has_expired(const Record& record, int64_t now_ms) {
          lasting_fields(record, now_ms).empty();
 }
 
-bool have_same_lasting_fields(const Record& one, const Record& other, int64_t now_ms) {
+bool have_same_lasting_fields(
+    const Record& one, const Record& other, int64_t now_ms,
+    const std::function<bool(std::string_view, std::string_view)>& is_same_value) {
+  const auto is_same = [&](const auto& ours, const auto& theirs) {
+    return ours.first == theirs.first && ours.second.second == theirs.second.second &&
+           is_same_value(ours.second.first, theirs.second.first);
+  };
   return one.is_hash() && other.is_hash() &&
-         lasting_fields(one, now_ms) == lasting_fields(other, now_ms);
+         std::ranges::equal(lasting_fields(one, now_ms), lasting_fields(other, now_ms), is_same);
 }
 
 void shift_expiry(Record& record, int64_t by_ms) {

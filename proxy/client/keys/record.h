@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,6 +30,14 @@ struct Record {
   size_t bytes() const;
 };
 
+/// Calls `visit` with the value of a string, or with each value of a hash. `record` is a Record.
+void for_each_value(auto& record, auto visit) {
+  if (record.is_string()) visit(record.commands[0][2]);
+  for (auto& words : record.commands) {
+    for (size_t i = 3; words.front() == "HSET" && i < words.size(); i += 2) visit(words[i]);
+  }
+}
+
 /// `type` is the reply to TYPE. Returns the command whose reply is the size of the key's value.
 Words command_to_measure(std::string_view type, const std::string& key);
 /// Returns the command that reads the whole value at one moment.
@@ -43,7 +52,9 @@ bool expire_alike(int64_t one_ms, int64_t other_ms, int64_t slack_ms);
 /// Returns true if the key, or each field of its hash, expires at `now_ms` or earlier.
 bool has_expired(const Record& record, int64_t now_ms);
 /// Returns true for two hashes that differ only in fields that expire at `now_ms` or earlier.
-bool have_same_lasting_fields(const Record& one, const Record& other, int64_t now_ms);
+bool have_same_lasting_fields(
+    const Record& one, const Record& other, int64_t now_ms,
+    const std::function<bool(std::string_view, std::string_view)>& is_same_value = std::equal_to());
 
 /// Moves the times at which the record's key and its fields expire, for a server with another
 /// clock.

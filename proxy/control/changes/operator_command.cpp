@@ -527,6 +527,8 @@ class Planner {
     const auto epoch =
         text != request_.texts.end() ? base::parse_integer<uint64_t>(text->second) : std::nullopt;
     if (!epoch) return "the request lacks the epoch of the rollout";
+    if (map_.cluster_version >= 4 && !request_.texts.contains("hashes"))
+      return "this quorate command is too old to rewrite hashes: use that of the proxy's release";
     return add_step(
         cluster::AdvanceRollout{pool.serial, *epoch, cluster::RolloutState::kRewritten});
   }

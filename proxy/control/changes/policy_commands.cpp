@@ -34,7 +34,7 @@ const char* effect_of_stage(Feature feature, std::optional<RolloutStage> stage) 
   if (!stage) return "a value that is still encrypted reaches clients as it is stored";
   if (stage == RolloutStage::kRead) {
     return "encrypted values are read, and new values are stored as plaintext; commands that work "
-           "inside a value, such as INCR, and all other data types are refused";
+           "inside a value, such as INCR, and all types but strings and hashes are refused";
   }
   return stage == RolloutStage::kWrite
              ? "new values are encrypted, and plaintext is still read; a lost key means lost data"

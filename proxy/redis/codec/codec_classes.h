@@ -14,14 +14,25 @@ struct CodecClass {
   enum class Reply : uint8_t {
     kUnchanged,
     kValue,
-    kValues,  ///< an array with the value of each key
-    kLength,  ///< STRLEN: the server gets GET
+    kValues,         ///< an array with the value of each key, or of each field
+    kLength,         ///< STRLEN and HSTRLEN: the server gets GET or HGET
+    kPairs,          ///< fields and their values
+    kScan,           ///< a cursor, and then kPairs
+    kValuesOfPairs,  ///< HVALS: the server gets HGETALL, because a value needs its field
+  };
+  /// The arguments that name fields of a hash.
+  struct Fields {
+    size_t first = 0;
+    size_t count = 0;
+    size_t step = 1;  ///< above 1, a value follows each field
   };
 
   bool is_refused = false;
-  bool moves_value = false;  ///< RENAME and COPY: all keys must be listed alike
-  uint8_t value = 0;         ///< the distance from a key to its value; 0 without a value
+  bool moves_value = false;         ///< RENAME and COPY: all keys must be listed alike
+  bool is_own_transaction = false;  ///< see rename_filter.h; refused after WATCH or MULTI
+  uint8_t value = 0;                ///< the distance from a key to its value; 0 without a value
   Reply reply = Reply::kUnchanged;
+  Fields fields{};
 };
 
 /// Returns the class of a command that names a key with this feature. `is_raw` is for a client

@@ -33,7 +33,18 @@ CodecClass codec_class_for(const Command& command, cluster::KeyPolicy policy) {
 /// Returns true if the command may store plaintext under its key. DEL and EXPIRE do not.
 bool may_store_plaintext(const Command& command) {
   const CodecClass use = codec_class_for(command, {.encrypt = cluster::RolloutStage::kWrite});
-  return may_write(command.spec) && (use.is_refused || use.value != 0);
+  return use.value != 0 || use.fields.step > 1 || use.moves_value ||
+         (use.is_refused && may_write(command.spec));
+}
+
+/// Returns the command that the server gets for a client that reads decoded values.
+const wire::CommandSpec& spec_for_server(const wire::CommandSpec& spec) {
+  switch (spec.id) {
+    case RedisCommand::kStrlen: return wire::spec_of(RedisCommand::kGet);
+    case RedisCommand::kHstrlen: return wire::spec_of(RedisCommand::kHget);
+    case RedisCommand::kHvals: return wire::spec_of(RedisCommand::kHgetall);
+    default: return spec;
+  }
 }
 
 }  // namespace
@@ -57,9 +68,8 @@ DispatchResult CodecFilter::run(const Command& command, const Next& next) {
     const bool is_whole = frame_again(frame_, framed_);
     ASSERT(is_whole);
     const bool is_strlen = command.spec.id == RedisCommand::kStrlen;
-    progress = send({session, is_strlen ? *wire::find_command("get") : command.spec,
-                     framed_.arguments, frame_, is_strlen},
-                    next);
+    progress =
+        send({session, spec_for_server(command.spec), framed_.arguments, frame_, is_strlen}, next);
     session.last_command = static_cast<uint16_t>(command.spec.id);
   }
   relay_.values.end_command(!error && progress.is_done());
@@ -93,59 +103,110 @@ std::optional<std::string> CodecFilter::refusal_of_undeclared(const Command& com
 }
 
 std::optional<std::string> CodecFilter::encode(const Command& command, const wire::KeyWalk& keys) {
-  using Reply = CodecClass::Reply;
-  const Session& session = command.session;
   const Arguments arguments = command.arguments;
-  size_t copied = 0;  // the arguments that frame_ has
-  const auto replace = [&](size_t index, std::string_view argument) {
-    if (copied == 0) wire::append_array(frame_, arguments.size());
-    while (copied < index) wire::append_bulk(frame_, arguments[copied++]);
-    wire::append_bulk(frame_, argument);
-    ++copied;
-  };
+  copied_ = decompressed_bytes_ = 0;
   for (const wire::KeyPosition position : keys) {
-    const std::string_view name = arguments[position.index];
-    const relay::ListedKey key = relay_.values.find(session, name);
+    const relay::ListedKey key = relay_.values.find(command.session, arguments[position.index]);
     if (key.awaits_encryption && may_store_plaintext(command))
       return "ERR " + relay_.values.refusal_of_plaintext(key);
     if (!key.has_policy()) continue;
     if (const auto refusal = relay_.values.refusal_for(key)) return "ERR " + *refusal;
     const CodecClass use = codec_class_for(command, key);
-    if (use.is_refused) {
-      return refusal_under(
-          command, key,
-          command.spec.id == RedisCommand::kSet ? "with these options on a key" : "on a key");
-    }
-    if (use.moves_value && !(relay_.values.find(session, arguments[1]).has_policy() &&
-                             relay_.values.find(session, arguments[2]).has_policy())) {
-      return refusal_under(command, key, "with only one key");
-    }
-    if (const size_t index = position.index + use.value;
-        use.value != 0 && index < arguments.size()) {
-      const auto stored = stored_value(session, key, name, arguments[index]);
-      if (!stored) return "ERR " + stored.error();
-      const bool is_unchanged = stored.value().data() == arguments[index].data() &&
-                                stored.value().size() == arguments[index].size();
-      if (!is_unchanged) replace(index, stored.value());
-    }
-    if (use.reply == Reply::kUnchanged || session.is_raw) continue;
-    if (use.reply == Reply::kLength) replace(0, "GET");
-    ValuePlace place{
-        .key = key, .is_length = use.reply == Reply::kLength, .is_write = may_write(command.spec)};
-    if (in_multi(session)) place.command = next_index_in(*session.transaction);
-    if (use.reply == Reply::kValues) place.element = position.index - 1;
-    place.append_to(note_, name);
+    if (auto refusal = refusal_of_class(command, key, use)) return refusal;
+    if (auto error = encode_values(command, key, use, position.index)) return error;
+    note_reply(command, key, use, position.index);
   }
-  while (copied != 0 && copied < arguments.size()) wire::append_bulk(frame_, arguments[copied++]);
+  while (copied_ != 0 && copied_ < arguments.size())
+    wire::append_bulk(frame_, arguments[copied_++]);
   return std::nullopt;
 }
 
+std::optional<std::string> CodecFilter::refusal_of_class(const Command& command,
+                                                         const relay::ListedKey& key,
+                                                         const CodecClass& use) const {
+  if (use.is_refused) {
+    return refusal_under(
+        command, key,
+        command.spec.id == RedisCommand::kSet ? "with these options on a key" : "on a key");
+  }
+  if (!use.moves_value) return std::nullopt;
+  for (const std::string_view name : command.arguments.subspan(1, 2)) {
+    const relay::ListedKey other = relay_.values.find(command.session, name);
+    if (key.encrypt ? !other.encrypt : !other.has_policy())
+      return refusal_under(command, key, "with only one key");
+  }
+  if (!use.is_own_transaction || command.session.is_renaming() ||
+      command.arguments[1] == command.arguments[2]) {
+    return std::nullopt;
+  }
+  return refusal_under(
+      command, key,
+      command.session.transaction != nullptr ? "after WATCH or MULTI on a key" : "on a key");
+}
+
+std::optional<std::string> CodecFilter::encode_values(const Command& command,
+                                                      const relay::ListedKey& key,
+                                                      const CodecClass& use, uint32_t index) {
+  const Arguments arguments = command.arguments;
+  const auto encode_at = [&](size_t at, codec::Field field) -> std::optional<std::string> {
+    const auto stored = stored_value(command.session, key, arguments[index], arguments[at], field);
+    if (!stored) return "ERR " + stored.error();
+    if (stored.value().data() != arguments[at].data() ||
+        stored.value().size() != arguments[at].size())
+      replace(arguments, at, stored.value());
+    return std::nullopt;
+  };
+  if (use.value != 0 && index + use.value < arguments.size())
+    return encode_at(index + use.value, std::nullopt);
+  if (use.fields.step == 1) return std::nullopt;
+  // The cipher reads the key's name once for each field.
+  if (key.encrypt &&
+      use.fields.count * arguments[index].size() > relay_.pools[key.pool].plan->limits.max_split)
+    return refusal_under(command, key, "with so many fields on so long a key");
+  for (size_t i = 0, at = use.fields.first; i < use.fields.count; ++i, at += use.fields.step) {
+    if (auto error = encode_at(at + 1, arguments[at])) return error;
+  }
+  return std::nullopt;
+}
+
+void CodecFilter::note_reply(const Command& command, const relay::ListedKey& key,
+                             const CodecClass& use, uint32_t index) {
+  using Reply = CodecClass::Reply;
+  const Session& session = command.session;
+  const Arguments arguments = command.arguments;
+  if (use.reply == Reply::kUnchanged || session.is_raw) return;
+  const Arguments fields = arguments.subspan(use.fields.first, use.fields.count);
+  if (use.reply == Reply::kLength) replace(arguments, 0, fields.empty() ? "GET" : "HGET");
+  if (use.reply == Reply::kValuesOfPairs) replace(arguments, 0, "HGETALL");
+  ValuePlace place{.key = key, .reply = use.reply, .is_write = may_write(command.spec)};
+  if (in_multi(session)) place.command = next_index_in(*session.transaction);
+  if (use.reply == Reply::kValues && fields.empty()) {
+    place.element = index - 1;
+    place.reply = Reply::kValue;
+  }
+  place.append_to(note_, arguments[index], fields);
+}
+
 relay::Values::Result CodecFilter::stored_value(const Session& session, const relay::ListedKey& key,
-                                                std::string_view name, std::string_view value) {
+                                                std::string_view name, std::string_view value,
+                                                codec::Field field) {
   if (!session.is_raw || !value.starts_with(codec::kMagic))
-    return relay_.values.encode(session, key, name, value);
-  auto decoded = relay_.values.decode({{}, key.pool}, name, value);
-  return decoded ? relay_.values.encode(session, key, name, decoded.value()) : decoded;
+    return relay_.values.encode(session, key, name, value, field);
+  auto decoded = relay_.values.decode({{}, key.pool}, name, value, field);
+  if (!decoded) return decoded;
+  // Each of many small values may grow to a MiB.
+  decompressed_bytes_ += codec::decompression_work(value);
+  if (relay_.values.limit_for(session, decompressed_bytes_) &&
+      decompressed_bytes_ > codec::kMaxCompressedValue)
+    return base::Failure{std::string("the values of this command are too large to decompress")};
+  return relay_.values.encode(session, key, name, decoded.value(), field);
+}
+
+void CodecFilter::replace(Arguments arguments, size_t index, std::string_view argument) {
+  if (copied_ == 0) wire::append_array(frame_, arguments.size());
+  while (copied_ < index) wire::append_bulk(frame_, arguments[copied_++]);
+  wire::append_bulk(frame_, argument);
+  ++copied_;
 }
 
 DispatchResult CodecFilter::send(const Command& command, const Next& next) {

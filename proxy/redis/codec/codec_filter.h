@@ -31,14 +31,27 @@ class CodecFilter final : public Filter {
                                                    const wire::KeyWalk& keys) const;
   /// Returns the client's error, or else fills note_. Fills frame_ if the command changes.
   std::optional<std::string> encode(const Command& command, const wire::KeyWalk& keys);
+  /// Returns the client's error if the command is refused for one of its keys.
+  std::optional<std::string> refusal_of_class(const Command& command, const relay::ListedKey& key,
+                                              const CodecClass& use) const;
+  /// These two take the key at `index`. The first returns the client's error.
+  std::optional<std::string> encode_values(const Command& command, const relay::ListedKey& key,
+                                           const CodecClass& use, uint32_t index);
+  void note_reply(const Command& command, const relay::ListedKey& key, const CodecClass& use,
+                  uint32_t index);
   relay::Values::Result stored_value(const Session& session, const relay::ListedKey& key,
-                                     std::string_view name, std::string_view value);
+                                     std::string_view name, std::string_view value,
+                                     codec::Field field);
+  /// Appends the arguments before `index` to frame_, and then `argument`.
+  void replace(Arguments arguments, size_t index, std::string_view argument);
   DispatchResult send(const Command& command, const Next& next);
 
   Core& relay_;
   OwnReplies& replies_;
   ReplyDecoder decoder_;
   std::string frame_;  // the changed command
+  size_t copied_ = 0;  // the arguments that frame_ has
+  size_t decompressed_bytes_ = 0;
   wire::Request framed_;
   std::string note_;
 };

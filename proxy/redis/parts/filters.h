@@ -3,6 +3,7 @@
 
 #include "proxy/redis/byzantine/byzantine_gate.h"
 #include "proxy/redis/codec/codec_filter.h"
+#include "proxy/redis/codec/rename_filter.h"
 #include "proxy/redis/filters/command_hooks.h"
 #include "proxy/redis/filters/filter.h"
 #include "proxy/redis/filters/guarded_scripts.h"
@@ -37,6 +38,7 @@ struct Filters {
                                         shared.databases};
 
   // The filters. A command passes them in the order of the two chains.
+  RenameFilter rename_filter{relay, shared.replies};
   ByzantineGate byzantine_gate{relay, shared.replies};
   DeleteFilter delete_filter{relay, shared.replies};
   WriteFilter write_filter{relay};
@@ -55,8 +57,8 @@ struct Filters {
       {relay, shared.replies, shared.databases, cross_pool_commands, lease_waits}};
   FilterChain listener_chain{
       relay,
-      {&byzantine_gate, &delete_filter, &write_filter, &exec_hooks, &codec_filter, &prefix_router,
-       &guarded_scripts, &data.script_key_filter, &library_filter}};
+      {&rename_filter, &byzantine_gate, &delete_filter, &write_filter, &exec_hooks, &codec_filter,
+       &prefix_router, &guarded_scripts, &data.script_key_filter, &library_filter}};
   FilterChain pool_chain{
       relay, {&shard_guard, &reserved_key_filter, &slot_redirects, &near_cache, &lease_filter}};
 };

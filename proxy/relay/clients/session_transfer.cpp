@@ -16,8 +16,8 @@ bool is_plain_client(const Session& session) {
   if (session.io == nullptr || session.closing || session.input_ended || session.is_canary) {
     return false;
   }
-  if (session.listens() || session.has_steps() || session.transaction != nullptr ||
-      session.large != nullptr) {
+  if (session.listens() || session.has_steps() || session.is_renaming() ||
+      session.transaction != nullptr || session.large != nullptr) {
     return false;
   }
   // SUBSCRIBE and UNSUBSCRIBE have an effect before their last dispatch.

@@ -89,21 +89,29 @@ std::optional<std::string> Values::refusal_for(const ListedKey& key) const {
 }
 
 Values::Result Values::encode(const Session& session, const ListedKey& key, std::string_view name,
-                              std::string_view value) {
+                              std::string_view value, codec::Field field) {
   const PoolPlan& pool = *pools_[key.pool].plan;
   // The proxy must be able to read the value again, also with its framing.
   const size_t max_read =
       pools_[session.listener_pool].plan->limits.max_hooked_reply() - limits::kReplyFraming;
   cluster::KeyPolicy policy = key;
+  if (field) {
+    // Release 0.3.0 neither decodes nor rewrites the values in a hash.
+    const bool is_known = pools_.plan().cluster_version >= 4;
+    if (key.encrypts() && !is_known)
+      return base::Failure{std::string("a hash under encrypt_prefixes needs cluster version 4")};
+    if (!is_known || !pool.compresses_hashes) policy.compress.reset();
+  }
+  const bool is_counted = policy.compresses();
   if (value.size() > max_read) policy.compress.reset();
-  const std::string_view stored = codec_.encode(policy, pool.keyring, name, value);
+  const std::string_view stored = codec_.encode(policy, pool.keyring, name, value, field);
   const size_t max = std::min<size_t>(pool.limits.max_value, max_read);
   if (stored.size() > value.size() && stored.size() > max) {
     return base::Failure{"a stored value under " + std::string(key.setting()) +
                          " may have at most " + std::to_string(max) +
                          " bytes: see max_value, max_split and max_client_output"};
   }
-  if (key.compresses()) {
+  if (is_counted) {
     if (uncounted_.empty() || uncounted_.back().pool != key.pool)
       uncounted_.push_back({key.pool, 0, 0});
     uncounted_.back().input += value.size();
@@ -123,10 +131,10 @@ void Values::end_command(bool is_sent) {
   uncounted_.clear();
 }
 
-Values::Result Values::decode(const ListedKey& key, std::string_view name,
-                              std::string_view stored) {
+Values::Result Values::decode(const ListedKey& key, std::string_view name, std::string_view stored,
+                              codec::Field field) {
   PoolRuntime& pool = pools_[key.pool];
-  const auto value = codec_.decode(key.is_strict(), pool.plan->keyring, name, stored);
+  const auto value = codec_.decode(key.is_strict(), pool.plan->keyring, name, stored, field);
   if (value) return value.value();
   static_assert(static_cast<size_t>(codec::DecodeError::kNotEncrypted) + 1 ==
                 link::kDecodeErrorNames.size());

@@ -50,12 +50,13 @@ class Values {
 
   /// Returns the stored value, which lasts until the next encode(). REQUIRES: no refusal_for(key).
   Result encode(const Session& session, const ListedKey& key, std::string_view name,
-                std::string_view value);
+                std::string_view value, codec::Field field = {});
   /// Counts the values since the last call as stored, or else forgets them. A command that has to
   /// wait is encoded again.
   void end_command(bool is_sent);
   /// Returns the client's value, which lasts until the next decode(). Counts an error.
-  Result decode(const ListedKey& key, std::string_view name, std::string_view stored);
+  Result decode(const ListedKey& key, std::string_view name, std::string_view stored,
+                codec::Field field = {});
   /// Returns the limit that a decoded reply of `size` bytes would exceed.
   std::optional<link::ClientLimit> limit_for(const Session& session, size_t size) const;
 
