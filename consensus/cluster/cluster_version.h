@@ -29,8 +29,8 @@
 //                     NoteEvidence, DrainFaultyBackend (changes/faulty_servers.h)
 //   4       0.4.0     PoolKeys::asked, the clients' commands in audit notes, client data in the
 //                     notes of CopyAlarms
-//                     the exceptions of KeyPolicies, PoolKeys::asked_except, stored values in
-//                     hashes MACs in marks and claims at servers (data_mark.h), Shard::mark_key,
+//                     the exceptions of KeyPolicies, PoolKeys::asked_except, encoded hashes
+//                     MACs in marks and claims at servers (data_mark.h), Shard::mark_key,
 //                     NoteUnmarked, Backend::unmarked_data and forgeries,
 //                     data ids (data_mark.h), Backend::data_id and refuses_data_id,
 //                     JoinRefusal::is_mark_changed and ignored, ManagedServer::own_diskless_load

@@ -17,7 +17,7 @@ LeaseClass class_of_fill(std::string_view expiry) {
                                                               : LeaseClass::kUnchanged;
 }
 
-LeaseClass class_of_set(Arguments arguments) {
+LeaseClass lease_class_of_set(Arguments arguments) {
   Arguments options = arguments.subspan(3);
   const auto is = [&](size_t index, std::string_view word) {
     return wire::is_option(options[index], word);
@@ -39,7 +39,7 @@ LeaseClass lease_class_of(const wire::CommandSpec& spec, Arguments arguments) {
   using enum wire::RedisCommand;
   switch (spec.id) {
     case kGet: return LeaseClass::kGet;
-    case kSet: return class_of_set(arguments);
+    case kSet: return lease_class_of_set(arguments);
     case kSetnx: return LeaseClass::kFill;
     case kSetex:
     case kPsetex: return class_of_fill(arguments[2]);

@@ -88,6 +88,20 @@ class LeasesTest(MigrationTest):
 
         self.within_lease_wait(lock, [None, OK, 0, 1, 0, None, OK, b"new"])
 
+        def fills_with_nx(key):
+            return [
+                one.ask("GET", key),
+                one.ask("DEL", key),
+                other.ask("SET", key, "old", "NX"),
+                *one.ask_all([("MGET", key), ("MGET", key)]),
+                other.ask("SET", key, "new", "EX", 500, "nx"),
+                other.ask("SETNX", key, "second"),
+                *one.ask_all([("GET", key), ("DEL", key), ("GET", key)]),
+                one.ask_all([("MULTI",), ("SETNX", key, "third"), ("SET", key, "x", "NX", "PX", 9), ("EXEC",)])[-1],
+            ]
+
+        self.within_lease_wait(fills_with_nx, [None, 0, None, [None], [None], OK, 0, b"new", 1, None, [1, None]])
+
 
 class ThePromiseHolds(LeasesTest):
     def test_on_two_proxies_without_a_cluster(self):
@@ -95,6 +109,17 @@ class ThePromiseHolds(LeasesTest):
         second = self.quorate({"p": {"backends": [one.address for one in servers], **LEASES}})
         for protocol in (2, 3):
             self.check_leases(first.address(), second.address(), servers, protocol)
+
+    def test_nx_succeeds_only_if_it_stores_as_asked_and_a_lock_needs_an_exception(self):
+        proxy, _ = self.redis_pool(1, **{**LEASES, "lease_wait": "10ms"}, lease_except=["u:lock:"])
+        client = self.client(proxy.address())
+        client.ask("GET", "u:1")
+        self.assertEqual(client.ask_all([("FLUSHALL",), ("SETNX", "u:1", "old"), ("EXISTS", "u:1")]), [OK, 0, 0])
+        self.assert_error(client.ask("SETNX", "u:1", "lock"), b"lease_except")
+        client.ask_all([("MGET", "u:2"), ("DEL", "u:2")])
+        self.assertIsNone(client.ask("GET", "u:2"))  # it waits until fills are no longer dropped, but short
+        self.assertIsNone(client.ask("SET", "u:2", "lock", "NX", "EX", 500))
+        self.assertEqual(client.ask_all([("SETNX", "u:lock:1", 1)] * 2 + [("INCR", "u:lock:1")]), [1, 0, 2])
 
     def test_in_the_pool_that_a_rule_names_with_encryption(self):
         front, *servers = (self.redis() for _ in range(3))
@@ -357,7 +382,7 @@ class Commands(LeasesTest):
         proxy, _ = self.redis_pool(1, **LEASES)
         client = self.client(proxy.address())
         for words in [
-            ("SET", "u:1", 1, "NX"),
+            ("SET", "u:1", 1, "NX", "GET"),
             ("SET", "u:1", 1, "EX", 5, "GET"),
             ("INCR", "u:1"),
             ("GETDEL", "u:1"),

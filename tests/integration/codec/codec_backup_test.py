@@ -135,10 +135,10 @@ class Backups(StoredValues):
                 [direct.ask("GETRANGE", key, 0, 4) for key in ("s:small", "z:large")], [MAGIC + b"\2", MAGIC + b"\1"]
             )
         for client in source, plain:
-            client.ask("HSET", "s:hash", 1, SECRET)
+            client.ask("RPUSH", "s:list", 1, SECRET)
         self.ok(self.cli(proxy, "backup", "-p", "p", self.file))
         for command in commands[:2]:
-            self.refused(self.cli(proxy, *command, "-p", "target", "--replace"), 'key "s:hash" is not a string')
+            self.refused(self.cli(proxy, *command, "-p", "target", "--replace"), 'key "s:list" is not a string')
 
     def test_a_backup_has_the_keys_with_leases_and_a_restore_or_an_import_leaves_them_out(self):
         proxy, source, plain, target = self.pools(

@@ -9,13 +9,16 @@ from cryptography.hazmat.primitives import cmac
 from cryptography.hazmat.primitives.ciphers import aead, algorithms
 
 import harness
-from codec.codec_samples import KEY, MAGIC, POLICIES, SECRET, document
+from codec import codec_samples
+from codec.codec_samples import KEY, MAGIC, SECRET, document
 from harness import effort, slow, wait_until
 from harness.resp import Error, Resp, encode
 from harness.shards import ShardsTest
 
+POLICIES = {**codec_samples.POLICIES, "compress_hashes": True}
 
-def decrypt(name, stored):
+
+def decrypt(name, stored, field=None):
     """Decrypts a stored value by the format in docs/internals/codec.md, with another library."""
     head, nonce, ciphertext = stored[:9], stored[9:33], stored[33:]
     assert head == MAGIC + b"\2" + hmac.digest(KEY, b"quorate key id", "sha256")[:4]
@@ -24,11 +27,12 @@ def decrypt(name, stored):
         mac = cmac.CMAC(algorithms.AES(KEY))
         mac.update(bytes([0, counter]) + b"X\0" + nonce[:12])
         derived += mac.finalize()
-    return aead.AESGCM(derived).decrypt(nonce[12:], ciphertext, head + name)
+    data = head + name if field is None else b"H" + len(name).to_bytes(4, "big") + head + name + field
+    return aead.AESGCM(derived).decrypt(nonce[12:], ciphertext, data)
 
 
 class Commands:
-    """Draws string commands on listed and other keys. None of them is refused."""
+    """Draws commands on listed and other keys. None of them is refused."""
 
     def __init__(self, seed, is_quorum):
         self.random = random.Random(seed)
@@ -42,7 +46,32 @@ class Commands:
         body = self.random.choice([document(size), self.random.randbytes(size), b"7" * min(size, 1500)])
         return self.random.choice([b"", b"", b"", MAGIC, MAGIC + b"\0", MAGIC + b"\1", MAGIC + b"\2"]) + body
 
+    def hash_command(self):
+        """A hash has only the field "f", because the order of several fields depends on the server."""
+        choice = self.random.choice
+        name, *rest = choice(
+            [
+                *[(name, "f", self.value()) for name in ("HSET", "HMSET", "HSETNX")],
+                ("HSET", "f", self.value(), "f", self.value()),
+                *[(name, choice("ffg")) for name in ("HGET", "HSTRLEN", "HEXISTS", "HDEL")],
+                *[(name,) for name in ("HGETALL", "HVALS", "HKEYS", "HLEN", "HRANDFIELD")],
+                ("HMGET", "g", "f", "f"),
+                ("HRANDFIELD", -2, "WITHVALUES"),
+                ("HSCAN", 0, "MATCH", choice(["*", "NOVALUES"])),
+            ]
+        )
+        return name, self.key()[:-1] + choice("hhhhh0"), *rest
+
+    def rename(self):
+        prefix, choice = self.random.choice(["s:", "s:", "z:"]), self.random.choice
+        old, new = (self.key([prefix])[:-1] + choice("h01") for _ in range(2))
+        expiry = ("PEXPIREAT", old, 4_000_000_000_000) if choice([0, 1]) else ("PERSIST", old)
+        rename = (choice(["RENAME", "RENAMENX"]), old, new)
+        return [expiry, ("PERSIST", new), rename, ("PEXPIRETIME", new), ("HGETALL", new), ("MGET", old, new)]
+
     def command(self):
+        if self.random.random() < 0.4:
+            return self.hash_command()
         key, value, choice = self.key, self.value, self.random.choice
         return choice(
             [
@@ -76,7 +105,11 @@ class Commands:
                 commands.pop()  # a quorum pool refuses it there
         if is_transaction:
             return [("MULTI",), *commands, (self.random.choice(["EXEC"] * 9 + ["DISCARD"]),)]
-        return commands + [("MGET", *(f"{prefix}{{{tag}}}0" for prefix in ("z:", "p:", "s:") for tag in range(4)))]
+        return (
+            commands
+            + self.rename()
+            + [("MGET", *(f"{prefix}{{{tag}}}0" for prefix in ("z:", "p:", "s:") for tag in range(4)))]
+        )
 
 
 class CodecTest(ShardsTest):
@@ -193,7 +226,8 @@ class StoredValues(CodecTest):
 
     def test_each_changed_byte_and_each_copy_gives_an_error(self):
         proxy, client, server = self.pool()
-        client.ask("SET", "s:1", SECRET)
+        client.ask_all([("SET", "s:1", SECRET), ("HSET", "s:h", "f", SECRET)])
+        self.assertEqual(decrypt(b"s:h", server.ask("HGET", "s:h", "f"), b"f"), SECRET)
         stored = server.ask("GET", "s:1")
         for place in range(len(stored)):
             server.ask("SET", "s:1", stored[:place] + bytes([stored[place] ^ 1]) + stored[place + 1 :])
@@ -218,6 +252,8 @@ class StoredValues(CodecTest):
                 (name, "s:1", *words)
                 for name in names
                 for words in ([SECRET], [1000, SECRET], [SECRET, SECRET], ["*", SECRET, SECRET], [1, 1, SECRET])
+                if name != b"hdel"
+                and not (name.startswith(b"h") and words[0] == SECRET)  # the name of a field stays plain
             ]
         )
         client.ask_all([("MSET", "p", 1, "s:2", SECRET), ("MSETNX", "s:3", SECRET)])
@@ -292,7 +328,7 @@ class StoredValues(CodecTest):
             "SELECT 1",
         ):
             self.assertNotIsInstance(client.ask(*words.split()), Error, words)
-        for words in ("MSETEX 1 k v", "SET k v IFEQ old", "DELEX k IFEQ old", "HSETEX k FIELDS 1 f v"):
+        for words in ("MSETEX 1 k v", "SET k v IFEQ old", "DELEX k IFEQ old", "HSETEX k FIELDS 1 f v NEWER"):
             self.assert_error(client.ask(*words.split()), b"encrypt_prefixes")
 
     def test_a_tracking_client_gets_the_value_and_then_its_invalidation(self):

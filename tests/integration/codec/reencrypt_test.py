@@ -59,22 +59,32 @@ class Reencrypt(PoliciesTest):
             self.assertEqual(client.ask("MGET", *values), list(values.values()))
             self.assertEqual(set(client.ask_all([("PEXPIRETIME", key) for key in values])), {LATER})
 
+    def test_an_exempt_counter_of_memcached_is_served_and_left_alone(self):
+        server = self.memcached()
+        pool = {"protocol": "memcached", "backends": [server.address], **encrypting(), "encrypt_except": ["s:n:"]}
+        proxy = self.quorate({"p": pool})
+        replies = self.meta(proxy.address(), b"ms s:1 1\r\n1\r\nms s:n:1 1\r\n1\r\nincr s:n:1 1\r\nincr s:1 1\r\n")
+        self.assertRegex(replies, b"^HD\r\nHD\r\n2\r\n.*encrypt_prefixes")
+        self.assertEqual(self.reencrypt(proxy)["checked"], 1)
+
     def test_keys_that_cannot_be_rewritten_are_listed_and_the_cluster_records_only_a_clean_pass(self):
         server = self.redis()
         proxy = self.found("a", {"backends": [server.address], **encrypting()})[0].proxy
         direct = self.client(server.address)
-        must(direct, [("HSET", "s:hash", 1, 2), ("SET", "s:plain", SECRET), ("SET", "s:lost", header(NEW) + bytes(50))])
+        must(
+            direct, [("RPUSH", "s:list", 1, 2), ("SET", "s:plain", SECRET), ("SET", "s:lost", header(NEW) + bytes(50))]
+        )
         done = self.cli(proxy, "pool", "reencrypt")
         self.refused(done, "3 keys could not be rewritten")
         for line in (
-            'key "s:hash": it is not a string',
+            'key "s:list": it is not a string',
             'key "s:plain": it is not encrypted',
             'key "s:lost": cannot decrypt',
         ):
             self.assertIn(line, done.stdout)
         self.assertEqual(direct.ask("GET", "s:plain"), SECRET)
         self.assertEqual(self.policies(proxy)["rollout_state"], "complete")
-        direct.ask("DEL", "s:hash", "s:plain", "s:lost")
+        direct.ask("DEL", "s:list", "s:plain", "s:lost")
         self.assertIn("token", self.reencrypt(proxy, code=1, XDG_RUNTIME_DIR=self.path("none"))["text"])
         self.assertTrue(self.reencrypt(proxy)["ok"])
         self.wait_for_rollout(proxy, "rewritten")

@@ -3,6 +3,7 @@
 import base64
 import hmac
 import zipfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import harness
@@ -91,6 +92,51 @@ class Policies(ApplyTest):
         self.assertIn("--allow-plaintext", self.refused(a))
         self.applied(a, "--allow-plaintext")
         self.assertEqual((self.stored(server), self.found_keys(b.proxy)), ({PLAIN}, len(KEYS)))
+
+    @slow
+    def test_an_exempt_counter_works_at_each_step_and_exceptions_change_on_live_data(self):
+        server = self.redis()
+        a, b = members = self.found("ab", {"backends": [server.address]})
+        self.fill(a.proxy)
+
+        def apply_while_counting(stored, *flags):
+            self.ok(b.proxy.reload())
+            with Resp(b.proxy.address()) as client, ThreadPoolExecutor() as threads:
+                applied = threads.submit(self.applied, a, *flags)
+                while not applied.done():
+                    count, value = client.ask_all([("INCR", "l:n:1"), ("GET", KEYS[0])])
+                    self.assertEqual((type(count), value), (int, KEYS[0].encode()), count)
+            applied.result()
+            self.assertEqual((self.stored(server), self.found_keys(b.proxy)), ({stored}, len(KEYS)))
+
+        self.edit(members, encrypt_prefixes=[""], encrypt_except=["l:n:"], encrypt_keys=[OLD])
+        self.edit(members, lease_prefixes=["l:"], lease_except=["l:n:"])
+        self.assertIn('encrypt_except: [] -> ["l:n:"]  (not applied', self.ok(b.proxy.reload()))
+        self.assertIn('encrypt_except: + "l:n:"', b.cli("diff").stdout)
+        apply_while_counting(OLD_ID)
+        self.assertIn('encrypt_except = ["l:n:"]', self.definitions(b))
+        self.assertRegex(b.cli("status").stdout, '"l:n:" +encrypt +except')
+
+        self.edit(members, encrypt_except=["l:n:", "key:"])
+        self.assertIn("still ask for this encryption in pool p: b", self.refused(a))
+        self.ok(b.proxy.reload())
+        wait_until(lambda: "--allow-plaintext" in self.refused(a), "the map to know the new file")
+        apply_while_counting(PLAIN, "--allow-plaintext")
+        skipping = a.cli("pool", "rollout", "--prefix", "key:", "--encrypt-except", "off", "--yes", "--force")
+        self.assertIn("would skip a stage", skipping.stderr)
+        self.edit(members, encrypt_except=["l:n:"])
+        apply_while_counting(OLD_ID)
+
+        # No forced step makes a proxy encrypt less than its file asks for, or refuse its exempt keys.
+        for prefix, *words in [
+            ("key:", "--encrypt-except", "on"),
+            *[(prefix, "--encrypt", stage) for prefix in ("key:", "") for stage in ("write", "read", "off")],
+            ("l:n:", "--encrypt-except", "off"),
+        ]:
+            self.ok(a.cli("pool", "rollout", "--prefix", prefix, *words, "--yes", "--force"))
+            self.fill(b.proxy)
+            with Resp(b.proxy.address()) as client:
+                self.assertEqual((self.stored(server), type(client.ask("INCR", "l:n:1"))), ({OLD_ID}, int))
 
     @slow
     def test_the_export_has_ids_and_the_highest_stage_and_nothing_shows_a_key(self):

@@ -85,6 +85,8 @@ const std::map<ErrorKind, std::string_view> kTextsOfKinds = {
     {kCannotBeScanned, "TRYAGAIN backend a:1 cannot be scanned now"},
     {kCannotDecrypt, "ERR cannot decrypt the stored value: it was changed"},
     {kCannotDecode, "ERR cannot decode the stored value"},
+    {kTooLargeToDecode,
+     "ERR a reply with values under encrypt_prefixes is too large for max_split"},
     {kNotInQuorumPool, "ERR 'x' is not supported in pool 'a', whose consistency is \"quorum\""}};
 
 }  // namespace

@@ -154,7 +154,7 @@ TEST_CASE("a damaged file is settings or a diagnostic with a place, never a cras
 #ifdef __OPTIMIZE__
   const uint64_t seeds = 4'000;
 #else
-  const uint64_t seeds = test::is_quick() ? 60 : 300;
+  const uint64_t seeds = test::is_quick() ? 150 : 300;
 #endif
   const std::string reference = read_text(source_path("conf/quorate.toml"));
   REQUIRE(!reference.empty());

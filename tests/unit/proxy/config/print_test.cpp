@@ -21,6 +21,7 @@ TEST_CASE("what is printed loads to the same settings, and prints the same again
       pool.sentinel_password.clear();
       pool.users.clear();
       pool.encrypt_prefixes.clear();
+      pool.encrypt_except.clear();
       pool.encrypt_keys.clear();
       if (pool.consistency == Consistency::kByzantine) {
         pool.consistency = Consistency::kQuorum;
