@@ -46,6 +46,7 @@ struct Format {
   static void fields(auto& io, Is<Nonce> auto& m) { io.unbounded(m.high, m.low); }
   static void fields(auto& io, Is<FilePool> auto& m) {
     io(m.name, m.has_tls, m.client_address, m.has_client_tls, m.mac_key_id);
+    if (io.version() >= 4) io(m.sentinel_address, m.has_sentinel_tls);
   }
   static void fields(auto& io, Is<Member> auto& m) {
     io(m.id, m.name, m.address, m.role);

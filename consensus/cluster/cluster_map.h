@@ -72,6 +72,8 @@ struct FilePool {
   std::string client_address{};
   bool has_client_tls = false;  ///< at `client_address`
   KeyId mac_key_id{};
+  std::string sentinel_address{};  ///< the "host:port" of the Sentinel port. May be empty
+  bool has_sentinel_tls = false;
 
   bool operator==(const FilePool&) const = default;
 };

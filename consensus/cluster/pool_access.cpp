@@ -89,7 +89,8 @@ void note_plain_text(const ClusterMap& map, Pool& pool) {
 Verdict check(const ClusterMap& map, const NotePools& change) {
   if (!map.members.contains(change.member)) return no_such("member");
   const auto is_too_long = [](const FilePool& pool) {
-    return pool.name.size() > kMaxNameBytes || pool.client_address.size() > kMaxNameBytes;
+    return pool.name.size() > kMaxNameBytes || pool.client_address.size() > kMaxNameBytes ||
+           pool.sentinel_address.size() > kMaxNameBytes;
   };
   if (change.pools.size() > kMaxPools || std::ranges::any_of(change.pools, is_too_long) ||
       !std::ranges::is_sorted(change.pools, {}, &FilePool::name)) {

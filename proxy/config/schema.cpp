@@ -266,6 +266,10 @@ constexpr auto kKeysOf<P> = std::to_array<Key<P>>({
     {"emulate_cluster", &P::emulate_cluster, {.only = Protocol::kRedis}},
     {"emulate_sentinel", &P::emulate_sentinel, {.only = Protocol::kRedis}},
     {"advertise", &P::advertise, {.only = Protocol::kRedis}},
+    {"sentinel_listen",
+     &P::sentinel_listen,
+     {.may_be_empty = true, .takes_listeners = true, .only = Protocol::kRedis}},
+    {"sentinel_advertise", &P::sentinel_advertise, {.only = Protocol::kRedis}},
     {"close_on_failure", &P::close_on_failure, {.only = Protocol::kRedis}},
 
     {"connect_timeout", &PoolLimits::connect_timeout, live(between(1ms, 1h))},

@@ -162,8 +162,11 @@ struct PoolSettings {
   std::string sentinel_user{};         ///< the login at the sentinels themselves
   std::string sentinel_password{};     ///< empty if the sentinels need no password
   bool emulate_cluster = false;        ///< answer the commands of cluster clients
-  bool emulate_sentinel = false;       ///< answer as a Sentinel, with the name and the login above
+  bool emulate_sentinel = false;       ///< deprecated: `listen` also answers as a Sentinel
   std::optional<Address> advertise{};  ///< for both kinds of client; default: an entry of `listen`
+  /// These addresses answer as a Sentinel, with the name and the login above.
+  std::vector<ListenAddress> sentinel_listen{};
+  std::optional<Address> sentinel_advertise{};  ///< default: an entry of `sentinel_listen`
   /// A backend failure closes the client, without an error reply. Default: under "async" and "all".
   std::optional<bool> close_on_failure{};
 
@@ -205,8 +208,10 @@ struct PoolSettings {
   /// Returns true if the nodes of the ring are shards, which may have several servers.
   bool has_shards() const;
   /// Returns true if clients can ask the pool for the addresses of the proxies.
-  bool lists_proxies() const { return emulate_cluster || emulate_sentinel; }
-  /// Returns the name under which emulate_sentinel shows the pool.
+  bool lists_proxies() const { return emulate_cluster || answers_as_sentinel(); }
+  bool answers_as_sentinel() const { return emulate_sentinel || has_sentinel_port(); }
+  bool has_sentinel_port() const { return !sentinel_listen.empty(); }
+  /// Returns the name under which Sentinel clients know the pool.
   const std::string& master_name() const { return sentinel_name.empty() ? name : sentinel_name; }
   bool reads_replicas() const { return reads == Reads::kReplica || reads == Reads::kNearest; }
   /// Returns the nodes of the ring: each backend, or the first server of each shard.

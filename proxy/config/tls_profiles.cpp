@@ -165,6 +165,7 @@ void assign_profiles(Settings& settings) {
   for (PoolSettings& pool : settings.pools) {
     complete(pool.backend_tls);
     for (Address& address : pool.listen) complete(address.tls);
+    for (Address& address : pool.sentinel_listen) complete(address.tls);
     for (BackendSettings& backend : pool.backends) {
       if (backend.tls == kNoTls) continue;
       backend.address.tls.name = backend.tls.empty() ? pool.backend_tls.name : backend.tls;

@@ -24,7 +24,8 @@ DescriptorNeed descriptors_needed(const config::Settings& settings, uint32_t wor
           backends * 2 * workers *
           std::min<uint64_t>(users * pool.limits.connections, pool.limits.user_connections);
     }
-    need.others += pool.listen.size() * workers * 2;  // each socket, and a worker's copy of it
+    const size_t sockets = pool.listen.size() + pool.sentinel_listen.size();
+    need.others += sockets * workers * 2;  // each socket, and a worker's copy of it
     const uint64_t lent =
         pool.protocol != config::Protocol::kRedis
             ? 0

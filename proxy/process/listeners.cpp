@@ -43,6 +43,7 @@ struct WantedSocket {
   const config::PoolSettings* pool;
   const config::Address* address;
   common::ListenSpec spec;
+  bool is_sentinel_port = false;
 };
 
 std::vector<WantedSocket> sockets_wanted_by(const config::Settings& settings) {
@@ -55,6 +56,8 @@ std::vector<WantedSocket> sockets_wanted_by(const config::Settings& settings) {
       spec.mode = pool.unix_mode.bits;
       wanted.push_back({&pool, &address, std::move(spec)});
     }
+    for (const config::ListenAddress& address : pool.sentinel_listen)
+      wanted.push_back({&pool, &address, listen_spec(address, owner), true});
   }
   return wanted;
 }
@@ -80,7 +83,7 @@ base::Result<common::ResolvedHosts, std::string> resolve_new_sockets(
   if (settings.admin.listen)
     wanted.push_back({nullptr, &*settings.admin.listen, admin_spec(settings.admin)});
   common::ResolvedHosts hosts;
-  for (const auto& [pool, address, spec] : wanted) {
+  for (const auto& [pool, address, spec, is_sentinel_port] : wanted) {
     const bool is_new =
         std::ranges::count(known, spec.key, &common::ListeningSockets::Entry::key) == 0;
     if (!is_new || address->is_unix()) continue;
@@ -107,6 +110,7 @@ std::optional<std::string> Listeners::prepare(const config::Settings& settings, 
     const auto why = open(*one.pool, *one.address, one.spec, workers, is_trial);
     if (why) return *why + " (pool " + one.pool->name + ")";
     next_.back().handshakes = handshake_limits(settings);
+    next_.back().is_sentinel_port = one.is_sentinel_port;
     if (!one.address->is_unix()) next_.back().is_load_balancer = load_balancers_of(*one.pool);
   }
   return std::nullopt;
@@ -199,7 +203,8 @@ std::vector<worker::ListenerConfig> Listeners::take_orders(const relay::ServingP
                       .backlog = bound.backlog,
                       .tls = bound.tls,
                       .handshakes = bound.handshakes,
-                      .is_load_balancer = bound.is_load_balancer});
+                      .is_load_balancer = bound.is_load_balancer,
+                      .is_sentinel_port = bound.is_sentinel_port});
     if (bound.copies.empty()) continue;
     for (common::Descriptor& copy : std::exchange(bound.copies[worker], {}))
       orders.back().descriptors.push_back(copy.release());

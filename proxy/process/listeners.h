@@ -1,4 +1,4 @@
-// Listeners: connects the `listen` addresses of the pools with their sockets and with the workers.
+// Listeners: connects the listening addresses of the pools with their sockets and with the workers.
 //
 // A change has two steps, so that it happens whole or not at all: prepare() opens the new sockets
 // and may fail; commit() closes the old ones. A socket whose address stays is never closed, even if
@@ -43,6 +43,7 @@ class Listeners {
     tls::Choice tls;
     io::HandshakeLimits handshakes{};
     worker::IsLoadBalancer is_load_balancer{};
+    bool is_sentinel_port = false;
     /// By worker, of a new socket, until take_orders().
     std::vector<std::vector<common::Descriptor>> copies{};
   };

@@ -537,8 +537,9 @@ std::optional<std::string> Process::write_addresses() const {
   if (options_.ready_file.empty()) return std::nullopt;
   ReadyAddresses ready{.pid = ::getpid(), .admin = admin_port_.port()};
   if (const auto* socket = membership_.peer_socket()) ready.peer = socket->port();
-  for (const Listeners::Bound& bound : listeners_.bound())
-    ready.pools[bound.pool].push_back(bound.text);
+  for (const Listeners::Bound& bound : listeners_.bound()) {
+    if (!bound.is_sentinel_port) ready.pools[bound.pool].push_back(bound.text);
+  }
   return common::write_atomically(options_.ready_file, common::write_json(ready) + "\n", 0666,
                                   common::Durability::kNone);
 }

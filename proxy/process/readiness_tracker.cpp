@@ -7,6 +7,7 @@
 
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
+#include "proxy/control/metrics/tls_report.h"
 
 namespace quorate::process {
 
@@ -25,7 +26,16 @@ void ReadinessTracker::update() {
   // In an upgrade one of two processes serves, so the state of this one does not count.
   const bool is_upgrading = from_.upgrader.is_upgrading() || from_.upgrader.is_replaced();
   const bool is_impaired = !is_upgrading && from_.incident_tracker.unready_reason();
-  const bool serves = !from_.pages.is_shutting_down() && from_.pages.has_been_ready();
+  // A Sentinel port names no unready proxy, even if the impairment is too short to close clients.
+  const bool serves = !from_.pages.is_shutting_down() && from_.pages.has_been_ready() &&
+                      !(is_impaired && has_sentinel_port()) &&
+                      !control::have_listeners_expired(from_.settings, common::calendar_now());
+  if (!from_.settings.cluster.grouped()) {
+    control::ProxyList alone;
+    if (serves || is_upgrading) alone.ready.push_back(from_.settings.cluster.member);
+    if (from_.topology.set_proxies(alone)) publish_plan_();
+    return;
+  }
   const auto connectivity = membership_->connectivity();
   const control::ProxyList list =
       proxies_.update({.map = from_.topology.map(),
@@ -48,8 +58,12 @@ void ReadinessTracker::update() {
 }
 
 bool ReadinessTracker::is_needed() const {
-  return from_.settings.cluster.grouped() &&
-         std::ranges::any_of(from_.settings.pools, &config::PoolSettings::lists_proxies);
+  if (!from_.settings.cluster.grouped()) return has_sentinel_port();
+  return std::ranges::any_of(from_.settings.pools, &config::PoolSettings::lists_proxies);
+}
+
+bool ReadinessTracker::has_sentinel_port() const {
+  return std::ranges::any_of(from_.settings.pools, &config::PoolSettings::has_sentinel_port);
 }
 
 }  // namespace quorate::process

@@ -40,6 +40,7 @@ class ReadinessTracker final : public control::Component {
 
  private:
   bool is_needed() const;
+  bool has_sentinel_port() const;
 
   const Sources from_;
   const std::function<void()> publish_plan_;

@@ -16,7 +16,7 @@
 //   blocking/      BLPOP, WAIT and the other commands that wait
 //   migration/     commands that go to another owner after the pause of a migration
 //   connection/    commands about the connection or the proxy: AUTH, CLIENT, MULTI, SUBSCRIBE, INFO
-//   sentinel/      the commands and the events of emulate_sentinel
+//   sentinel/      the commands and the events of a Sentinel
 //   quorum/        the command families of quorum pools, and the way to coordinators and replicas
 //   byzantine/     the commands of a byzantine pool, and the filter that refuses all others
 //   prefixes/      commands whose keys a rule puts in other pools

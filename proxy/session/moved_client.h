@@ -39,6 +39,7 @@ struct MovedClient {
   bool no_evict = false;
   bool follows_redirects = false;
   bool has_sentinel_login = false;
+  bool at_sentinel_port = false;
   std::string unread;  ///< bytes that were read from the socket, but not executed
   std::string tls;     ///< the keys and the state of a TLS connection; empty for a plain one
   PeerAddress peer{};  ///< from a header of the PROXY protocol; without an IP for other clients

@@ -128,7 +128,7 @@ struct ClientDetails {
   size_t question_bytes = 0;            ///< its CLIENT LIST or KILL, while others come first
   bool no_evict = false;                ///< CLIENT NO-EVICT, which only CLIENT LIST shows
   bool follows_redirects = false;       ///< CLIENT CAPA redirect, which only CLIENT LIST shows
-  bool has_sentinel_login = false;      ///< the client has given the pool's sentinel_password
+  bool has_sentinel_login = false;      ///< the client may use the commands of a Sentinel
   ClientRouting routing;                ///< only in a pool that shows its owners to cluster clients
 };
 
@@ -252,6 +252,7 @@ struct Session : link::Channel, SlowPathFlags {
   bool is_raw = false;                 ///< redis: after QUORATE RAW, replies have the stored values
   bool dead = false;                   ///< about to be closed; receives no more output
   bool is_canary = false;              ///< the connection belongs to a drill, and is no real client
+  bool at_sentinel_port = false;       ///< such a client is never `authenticated`
   uint16_t last_command = UINT16_MAX;  ///< redis: for CLIENT LIST; see redis::note_command()
   link::Selection database = 0;        ///< redis: the SELECTed database, and the modes
 
@@ -362,6 +363,12 @@ struct Session : link::Channel, SlowPathFlags {
   }
   /// Recomputes `restricted`. Must be called whenever one of its inputs changes.
   void restrict_commands() { restricted = needs_checks() || routes_keys || has_policies; }
+  /// Takes all access to data from a new client of sentinel_listen.
+  void limit_to_sentinel() {
+    at_sentinel_port = true;
+    authenticated = false;
+    restrict_commands();
+  }
   void note_lent() {
     has_lent = side != nullptr || pin != nullptr || tracking != nullptr || monitor != nullptr;
     if (!has_lent) buffers_lent = false;

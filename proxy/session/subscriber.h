@@ -38,7 +38,7 @@ struct Subscriber {
   /// The approximate memory of `topics` and `wanted`, as if no other client shared a topic.
   size_t topic_bytes = 0;
   std::unique_ptr<TopicsLeft> rest;
-  /// The subscriptions to the events of emulate_sentinel, which no backend knows of.
+  /// The subscriptions to the events of a Sentinel, which no backend knows of.
   std::vector<std::pair<TopicKind, std::string>> sentinel_topics;
   /// The topics of a SUBSCRIBE that waits for the backends.
   std::deque<uint32_t> wanted;

@@ -336,7 +336,8 @@ void Worker::accept(ListenHandle& listener) {
     return read_proxy_header(*stream, listener);
   if (listener.config.tls)
     return shake_hands(*stream, {*core_.pools[listener.config.pool].plan, listener});
-  admit(*stream, listener.config.pool, listener.address);
+  Session* session = admit(*stream, listener.config.pool, listener.address);
+  if (session != nullptr && listener.config.is_sentinel_port) session->limit_to_sentinel();
 }
 
 session::PeerAddress Worker::peer_of(io::Stream& stream) {

@@ -119,13 +119,15 @@ class Worker {
           protocol(plan.protocol),
           address(*listener.address),
           tls(listener.config.tls),
-          handshakes(listener.config.handshakes) {}
+          handshakes(listener.config.handshakes),
+          is_at_sentinel_port(listener.config.is_sentinel_port) {}
 
     std::string pool;
     cluster::Protocol protocol;
     std::string address;
     tls::Choice tls;
     io::HandshakeLimits handshakes;
+    bool is_at_sentinel_port;
     std::optional<session::PeerAddress> peer;  // from a header of the PROXY protocol
   };
   class ClientSide : public io::Stream::Listener {

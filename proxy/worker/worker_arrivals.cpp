@@ -83,6 +83,7 @@ relay::Session* Worker::admit_arrival(io::Stream& stream, const Arrival& arrival
     return nullptr;
   }
   relay::Session* session = admit(stream, pool->id, listeners_.keep_address(arrival.address));
+  if (session != nullptr && arrival.is_at_sentinel_port) session->limit_to_sentinel();
   if (session == nullptr || !arrival.peer) return session;
   // A client on the load balancer's own machine has the address of that machine.
   if (!arrival.peer->is_loopback() || session->peer.is_loopback()) session->peer = *arrival.peer;

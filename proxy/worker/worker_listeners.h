@@ -31,6 +31,7 @@ struct ListenerConfig {
   tls::Choice tls{};
   io::HandshakeLimits handshakes{};
   IsLoadBalancer is_load_balancer{};
+  bool is_sentinel_port = false;
   std::vector<int> descriptors{};  ///< only in the first config for a key; the worker owns them
 };
 

@@ -22,8 +22,8 @@ ClusterVersion version_needed(const Kind&) {
 }
 
 /// The same for release 0.3.0.
-template <OneOf<NotePools, ExcludeOwners, ReleasePool, RemoveShard, AdoptServers, AllowScript,
-                BeginDrill, BeginFault, EndDrill, CancelMigration, NoteOrphans, AdvanceRollout,
+template <OneOf<ExcludeOwners, ReleasePool, RemoveShard, AdoptServers, AllowScript, BeginDrill,
+                BeginFault, EndDrill, CancelMigration, NoteOrphans, AdvanceRollout,
                 RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend>
               Kind>
 ClusterVersion version_needed(const Kind&) {
@@ -172,6 +172,13 @@ ClusterVersion version_needed(const ThawSlots& change) {
   const auto is_old = [](const ThawSlots::Returned& one) { return !one.incarnation; };
   return !change.is_automatic && std::ranges::all_of(change.returned, is_old) ? kFirstClusterVersion
                                                                               : 4;
+}
+
+ClusterVersion version_needed(const NotePools& change) {
+  const auto is_old = [](const FilePool& pool) {
+    return pool.sentinel_address.empty() && !pool.has_sentinel_tls;
+  };
+  return std::ranges::all_of(change.pools, is_old) ? 3 : 4;
 }
 
 ClusterVersion version_needed(const NoteRelease&) { return 2; }

@@ -162,7 +162,8 @@ std::string others_of_authority(const Settings& settings) {
            listener.profile->options().clients != tls::Clients::kNone;
   };
   for (const PoolSettings& pool : settings.pools) {
-    if (std::ranges::any_of(pool.listen, admits, &Address::tls))
+    if (std::ranges::any_of(pool.listen, admits, &Address::tls) ||
+        std::ranges::any_of(pool.sentinel_listen, admits, &Address::tls))
       return "clients of pool " + pool.name;
     const bool has_servers =
         shares_authority(own, pool.backend_tls) ||

@@ -86,11 +86,15 @@ std::vector<Listener> listeners_of(const Settings& settings, const Locations& lo
   }
   for (const PoolSettings& pool : settings.pools) {
     const std::string path = "pool." + pool.name;
-    for (size_t i = 0; i < pool.listen.size(); ++i) {
-      const std::string element = path + ".listen." + std::to_string(i);
-      if (!locations.is_valid(element)) continue;
-      listeners.push_back({&pool.listen[i], "[" + path + "]", locations.of(element, path)});
-    }
+    const auto add = [&](const std::vector<Address>& addresses, const std::string& list) {
+      for (size_t i = 0; i < addresses.size(); ++i) {
+        const std::string element = list + "." + std::to_string(i);
+        if (!locations.is_valid(element)) continue;
+        listeners.push_back({&addresses[i], "[" + path + "]", locations.of(element, path)});
+      }
+    };
+    add(pool.listen, path + ".listen");
+    add(pool.sentinel_listen, path + ".sentinel_listen");
   }
   return listeners;
 }
@@ -170,19 +174,44 @@ void check_nearest_reads(const Settings& settings, const PoolSettings& pool,
   }
 }
 
+void check_sentinel_port(const PoolSettings& pool, const TableFindings& table) {
+  const auto is_exposed = [](const Address& one) { return !one.tls && !is_loopback(one); };
+  const auto has_tls = [](const Address& one) { return static_cast<bool>(one.tls); };
+  if (std::ranges::any_of(pool.sentinel_listen, &Address::is_unix)) {
+    table.error("sentinel_listen", "sentinel_listen: needs TCP addresses, not a unix socket");
+  } else if (std::ranges::all_of(pool.listen, &Address::is_unix)) {
+    table.error("sentinel_listen", R"(sentinel_listen: needs a TCP address in "listen")");
+  } else if (std::ranges::any_of(pool.listen, has_tls) &&
+             std::ranges::any_of(pool.sentinel_listen, is_exposed)) {
+    table.warning("sentinel_listen",
+                  R"(sentinel_listen: has no TLS, unlike "listen"; some clients send their )"
+                  "password to this port, too");
+  }
+}
+
 void check_sentinel_emulation(const Settings& settings, const PoolSettings& pool,
                               const TableFindings& table) {
-  if (!pool.emulate_sentinel) return;
-  if (!pool.listen.empty() && std::ranges::all_of(pool.listen, &Address::is_unix)) {
+  if (!pool.answers_as_sentinel()) return;
+  if (pool.emulate_sentinel) {
+    table.warning(
+        "emulate_sentinel",
+        "emulate_sentinel is deprecated, because some clients fail with it: set "
+        "sentinel_listen, give that port to the Sentinel clients, and then delete this line");
+  }
+  if (pool.has_sentinel_port()) {
+    check_sentinel_port(pool, table);
+  } else if (!pool.listen.empty() && std::ranges::all_of(pool.listen, &Address::is_unix)) {
     table.error("emulate_sentinel", R"(emulate_sentinel: needs a TCP address in "listen")");
   }
   if (pool.master_name().find(' ') != std::string::npos) {
     table.error("sentinel_name", "sentinel_name: must not contain a space");
   }
   for (const PoolSettings& other : settings.pools) {
-    if (&other >= &pool || !other.emulate_sentinel || other.master_name() != pool.master_name())
+    if (&other >= &pool || !other.answers_as_sentinel() ||
+        other.master_name() != pool.master_name())
       continue;
-    table.error(table.first_set("sentinel_name", "emulate_sentinel"),
+    table.error(table.first_set("sentinel_name",
+                                pool.emulate_sentinel ? "emulate_sentinel" : "sentinel_listen"),
                 "sentinel_name: [pool." + other.name + "] has this name, too");
   }
 }

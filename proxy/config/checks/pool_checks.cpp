@@ -75,7 +75,7 @@ void check_discovery(const PoolSettings& pool, const TableFindings& table) {
       table.warning(key, std::string(key) + " has no effect: " + std::string(why));
     }
   };
-  if (!sentinel && !pool.emulate_sentinel && !pool.sentinel_name.empty()) {
+  if (!sentinel && !pool.answers_as_sentinel() && !pool.sentinel_name.empty()) {
     unused("sentinel_name", "discovery is not \"sentinel\"");
   }
   if (none) return;
@@ -98,13 +98,17 @@ void check_discovery(const PoolSettings& pool, const TableFindings& table) {
 }
 
 void check_advertise(const PoolSettings& pool, const TableFindings& table) {
-  if (!pool.advertise || !table.are_valid({"advertise"})) return;
-  if (pool.advertise->is_unix() || pool.advertise->port == 0 || is_wildcard_host(*pool.advertise)) {
-    table.error("advertise", "advertise: needs a host and a port to which clients can connect");
-  } else if (!pool.lists_proxies()) {
-    table.warning("advertise",
-                  "advertise has no effect without emulate_cluster or emulate_sentinel");
-  }
+  const auto check = [&table](const std::string& key, const std::optional<Address>& address,
+                              bool is_used, const std::string& users) {
+    if (!address || !table.are_valid({key})) return;
+    if (address->is_unix() || address->port == 0 || is_wildcard_host(*address)) {
+      table.error(key, key + ": needs a host and a port to which clients can connect");
+    } else if (!is_used) {
+      table.warning(key, key + " has no effect without " + users);
+    }
+  };
+  check("advertise", pool.advertise, pool.lists_proxies(), "emulate_cluster or sentinel_listen");
+  check("sentinel_advertise", pool.sentinel_advertise, pool.has_sentinel_port(), "sentinel_listen");
 }
 
 void check_weights(const PoolSettings& pool, const TableFindings& table) {

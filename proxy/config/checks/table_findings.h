@@ -32,6 +32,9 @@ class TableFindings {
   }
 
   /// Returns the view of one entry of this pool's `listen`.
+  TableFindings sentinel_listener(size_t index) const {
+    return {path_of("sentinel_listen." + std::to_string(index)), locations_, findings_};
+  }
   TableFindings listener(size_t index) const {
     return {path_of("listen." + std::to_string(index)), locations_, findings_};
   }

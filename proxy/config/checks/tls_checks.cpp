@@ -49,6 +49,8 @@ class TlsUses {
                                              " has no effect: this pool has no \"users\"");
       }
     }
+    for (size_t i = 0; i < pool.sentinel_listen.size(); ++i)
+      listen_with(pool.sentinel_listen[i], table.sentinel_listener(i));
     connect_with(pool.backend_tls, table, "backend_tls");
     for (size_t i = 0; i < pool.backends.size(); ++i) {
       if (pool.backends[i].tls.empty()) continue;

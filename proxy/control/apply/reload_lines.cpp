@@ -83,7 +83,7 @@ bool adds_dns_name(const config::Change& change, const config::Settings& wanted)
   return false;
 }
 
-/// Returns true if the change is of a sentinel_name that only emulate_sentinel uses.
+/// Returns true if the change is of a sentinel_name that only Sentinel clients use.
 bool renames_emulated_primary(const config::Change& change, const config::Settings& wanted) {
   return std::ranges::any_of(wanted.pools, [&change](const config::PoolSettings& pool) {
     return pool.discovery == config::Discovery::kNone &&

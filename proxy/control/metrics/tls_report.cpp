@@ -16,6 +16,7 @@ bool uses_profile(const config::Settings& settings, const std::string& name) {
   const auto in_address = [&](const config::Address& address) { return address.tls.name == name; };
   const auto in_pool = [&](const config::PoolSettings& pool) {
     return pool.backend_tls.name == name || std::ranges::any_of(pool.listen, in_address) ||
+           std::ranges::any_of(pool.sentinel_listen, in_address) ||
            std::ranges::any_of(pool.backends, in_address, &config::BackendSettings::address);
   };
   return settings.admin.tls.name == name || settings.cluster.tls.name == name ||

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include "consensus/cluster/pool_access.h"
 #include "consensus/ring/hash.h"
@@ -13,17 +14,33 @@ namespace quorate::control {
 
 namespace {
 
-/// Returns the first TCP listener that is not loopback, or else the first TCP listener. Returns
-/// nullptr if the pool lists no proxies.
-const config::Address* cluster_listener(const config::PoolSettings& pool) {
-  if (!pool.lists_proxies()) return nullptr;
+/// Returns the first TCP listener that is not loopback, or else the first TCP listener.
+const config::Address* listed_among(const std::vector<config::Address>& listeners) {
   const config::Address* loopback = nullptr;
-  for (const config::Address& address : pool.listen) {
+  for (const config::Address& address : listeners) {
     if (address.is_unix() || address.port == 0) continue;
     if (!config::is_loopback(address)) return &address;
     if (loopback == nullptr) loopback = &address;
   }
   return loopback;
+}
+
+/// Returns nullptr if the pool lists no proxies.
+const config::Address* cluster_listener(const config::PoolSettings& pool) {
+  return pool.lists_proxies() ? listed_among(pool.listen) : nullptr;
+}
+
+/// A client uses TLS for all Sentinels or for none, so a port that differs is left out.
+void add_sentinel_port(const config::PoolSettings& own, const cluster::FilePool& noted,
+                       relay::ClusterNode& node) {
+  const config::Address* listener =
+      listed_among(own.has_sentinel_port() ? own.sentinel_listen : own.listen);
+  const auto address = config::parse_address(noted.sentinel_address);
+  if (listener == nullptr || !address.ok() ||
+      noted.has_sentinel_tls != static_cast<bool>(listener->tls))
+    return;
+  node.sentinel_host = address.value().host;
+  node.sentinel_port = address.value().port;
 }
 
 /// The id depends on the member's name, so it stays after a restart, as in Redis Cluster.
@@ -57,6 +74,19 @@ std::optional<config::Address> advertised_address(const config::ClusterSettings&
   if (!pool.advertise && config::is_loopback(address) && !config::is_loopback(*peer)) {
     return std::nullopt;
   }
+  return address;
+}
+
+std::optional<config::Address> advertised_sentinel(const config::ClusterSettings& cluster,
+                                                   const config::PoolSettings& pool) {
+  const config::Address* listener = listed_among(pool.sentinel_listen);
+  const std::optional<config::Address> data = advertised_address(cluster, pool);
+  if (listener == nullptr || !data) return std::nullopt;
+  config::Address address = pool.sentinel_advertise.value_or(*listener);
+  address.tls = listener->tls;
+  if (pool.sentinel_advertise) return address;
+  if (config::is_loopback(address) && !config::is_loopback(*data)) return std::nullopt;
+  if (pool.advertise || config::is_wildcard_host(address)) address.host = data->host;
   return address;
 }
 
@@ -100,7 +130,9 @@ relay::ClusterNodes cluster_nodes_of(const config::ClusterSettings& cluster,
     }
     found.nodes.push_back({session, cluster_node_id(map, member.name), address.value().host,
                            address.value().port, rank != proxies.ready.end()});
+    add_sentinel_port(pool, *noted, found.nodes.back());
   }
+  if (pool.has_sentinel_port()) found.nodes.front().is_ready = is_ready;
   if (found.nodes.size() > 1) {  // otherwise the clients have no better choice
     found.nodes.front().is_ready = is_ready;
     found.is_impaired = proxies.is_impaired;

@@ -1,4 +1,4 @@
-// The addresses of the proxies, for the clients of emulate_cluster and emulate_sentinel.
+// The addresses of the proxies, for cluster clients and Sentinel clients.
 //
 // Each member records one address for each such pool in the map (FilePools). PlanBuilder collects
 // these addresses for the workers. Pure.
@@ -17,6 +17,10 @@ namespace quorate::control {
 /// no proxies, or if the clients of other proxies could not connect.
 std::optional<config::Address> advertised_address(const config::ClusterSettings& cluster,
                                                   const config::PoolSettings& pool);
+
+/// The same for the Sentinel port.
+std::optional<config::Address> advertised_sentinel(const config::ClusterSettings& cluster,
+                                                   const config::PoolSettings& pool);
 
 /// A proxy that the others cannot list, such as an observer, is its own primary while it is ready.
 relay::ClusterNodes cluster_nodes_of(const config::ClusterSettings& cluster,

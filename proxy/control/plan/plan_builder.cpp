@@ -418,10 +418,10 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     }
     if (from.lists_proxies())
       pool->cluster_nodes = cluster_nodes_of(settings.cluster, from, map, proxies);
-    if (from.emulate_sentinel) {
+    if (from.answers_as_sentinel()) {
       pool->sentinel = {from.master_name(),
                         from.sentinel_user.empty() ? "default" : from.sentinel_user,
-                        from.sentinel_password};
+                        from.sentinel_password, from.has_sentinel_port(), from.emulate_sentinel};
     }
     pool->is_drilled = drill.is_running();
     built.push_back(pool.get());

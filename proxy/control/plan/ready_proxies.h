@@ -1,4 +1,4 @@
-// ReadyProxies: the proxies to which the clients of emulate_sentinel and emulate_cluster are sent.
+// ReadyProxies: the proxies to which Sentinel clients and cluster clients are sent.
 //
 // Each member floods its group::Readiness in its link state, so the list needs no leader. The proxy
 // that has been ready longest comes first. So all proxies agree, and a proxy that returns takes no

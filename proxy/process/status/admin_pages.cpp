@@ -64,6 +64,7 @@ std::string render_member_metrics(const member::MemberStatus& status,
 void AdminPages::on_plan() {
   listen_addresses_.clear();
   for (const Listeners::Bound& bound : from_.listeners.bound()) {
+    if (bound.is_sentinel_port) continue;
     ListenTexts& texts = listen_addresses_[from_.topology.plan().pool_named(bound.pool)->id];
     texts.all.push_back(bound.text);
     if (bound.tls) texts.with_tls.push_back(bound.text);
@@ -77,7 +78,8 @@ void AdminPages::on_map() {
 
 Readiness AdminPages::readiness() {
   Readiness result = check_readiness(!has_been_ready_);
-  if (result.ready && !std::exchange(has_been_ready_, true)) on_ready_();
+  has_been_ready_ = has_been_ready_ || result.ready;
+  if (std::exchange(last_answer_, result.ready) != result.ready) on_change_();
   return result;
 }
 

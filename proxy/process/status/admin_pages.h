@@ -57,10 +57,10 @@ class AdminPages final : public control::Component {
     const std::optional<member::ClockSync>& clock_sync;  ///< only in a cluster
   };
 
-  /// `on_ready` is called before readiness() first says that the proxy is ready.
+  /// `on_change` is called before readiness() gives a new answer.
   AdminPages(const Sources& sources, control::WorkerQueries& queries,
-             std::function<void()> on_ready)
-      : from_(sources), queries_(queries), on_ready_(std::move(on_ready)) {}
+             std::function<void()> on_change)
+      : from_(sources), queries_(queries), on_change_(std::move(on_change)) {}
 
   void set_membership(member::Membership& membership) override { membership_ = &membership; }
   void on_map() override;
@@ -115,9 +115,10 @@ class AdminPages final : public control::Component {
 
   const Sources from_;
   control::WorkerQueries& queries_;
-  const std::function<void()> on_ready_;
+  const std::function<void()> on_change_;
   member::Membership* membership_ = nullptr;
   bool has_been_ready_ = false;
+  std::optional<bool> last_answer_;  ///< of readiness()
   bool is_shutting_down_ = false;
   std::map<cluster::PoolId, ListenTexts> listen_addresses_;
   cluster::Reconfiguration reconfiguration_;

@@ -18,6 +18,7 @@ constexpr uint32_t kMaxBackendId = 1U << 20;
 constexpr link::Selection kRawClient = 1U << 31;
 constexpr link::Selection kSentinelLogin = 1U << 29;
 constexpr link::Selection kProxiedClient = 1U << 28;
+constexpr link::Selection kAtSentinelPort = 1U << 27;
 
 struct UpgradeFormat {
   static void fields(auto& /*io*/, Is<ErrorOutput> auto& /*m*/) {}
@@ -58,9 +59,9 @@ struct UpgradeFormat {
   static void fields(auto& io, Is<session::MovedClient> auto& m) {
     io(m.pool, m.listener, m.id, m.age_s, m.idle_s);
     io.choice(m.flavor, link::Flavor::kMemcachedBinary);
-    link::Selection selection = m.selection | (m.is_raw ? kRawClient : 0) |
-                                (m.has_sentinel_login ? kSentinelLogin : 0) |
-                                (m.peer.ip_bytes != 0 ? kProxiedClient : 0);
+    link::Selection selection =
+        m.selection | (m.is_raw ? kRawClient : 0) | (m.has_sentinel_login ? kSentinelLogin : 0) |
+        (m.at_sentinel_port ? kAtSentinelPort : 0) | (m.peer.ip_bytes != 0 ? kProxiedClient : 0);
     io(selection, m.failed_logins, m.flavor_known, m.authenticated, m.replies_off,
        m.skip_next_reply, m.has_written, m.has_written_elsewhere, m.user, m.name, m.library_name,
        m.library_version, m.no_evict, m.follows_redirects, m.unread, m.tls);
@@ -69,8 +70,10 @@ struct UpgradeFormat {
       io(m.peer.port, m.peer.ip_bytes);
       io.require(m.peer.ip_bytes == 4 || m.peer.ip_bytes == 16);
     }
-    io.assign(m.selection, selection & ~(kRawClient | kSentinelLogin | kProxiedClient));
+    io.assign(m.selection,
+              selection & ~(kRawClient | kSentinelLogin | kProxiedClient | kAtSentinelPort));
     io.assign(m.has_sentinel_login, (selection & kSentinelLogin) != 0);
+    io.assign(m.at_sentinel_port, (selection & kAtSentinelPort) != 0);
     io.assign(m.is_raw, (selection & kRawClient) != 0);
     io.require((link::with_database(m.selection, 0) & ~(link::kNoTouch | link::kImportSource)) ==
                0);

@@ -86,7 +86,7 @@ DispatchResult ConnectionCommands::hello(const Command& command) {
         return replies_.refuse(session, kWrongPassword);
       }
       credentials = {arguments[i + 1], arguments[i + 2]};
-      authenticated = authenticated || is_user;
+      authenticated = authenticated || (is_user && !session.at_sentinel_port);
       i += 2;
     } else if (equal_ignoring_case(arguments[i], "SETNAME") && left >= 1) {
       if (const auto error = name_error("Client names", arguments[i + 1])) {
@@ -154,7 +154,7 @@ bool ConnectionCommands::switch_flavor(Session& session, link::Flavor flavor) {
 DispatchResult ConnectionCommands::send_hello_reply(Session& session) {
   text_.clear();
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
-  // Only a client of emulate_sentinel gets here without a login.
+  // Only a Sentinel client gets here without a login.
   const link::ServerDescription server =
       session.authenticated ? server_.description(session) : link::ServerDescription();
   wire::append_map(text_, server.zone.empty() ? 7 : 8, is_resp3(session));

@@ -37,12 +37,21 @@ bool reaches_nodes(const Session& session, const relay::ClusterNodes& nodes) {
 }
 
 bool is_at_listed_address(const Session& session, const PoolPlan& pool) {
-  return pool.cluster_nodes && own_address(session).port == pool.cluster_nodes->listen_port &&
+  return pool.cluster_nodes && !session.at_sentinel_port &&
+         own_address(session).port == pool.cluster_nodes->listen_port &&
          reaches_nodes(session, *pool.cluster_nodes);
 }
 
+const relay::SentinelPlan* sentinel_of(const Session& session, const PoolPlan& pool) {
+  if (!pool.sentinel) return nullptr;
+  const relay::SentinelPlan& sentinel = *pool.sentinel;
+  const bool answers = session.at_sentinel_port ? sentinel.has_own_port : sentinel.is_on_data_ports;
+  return answers ? &sentinel : nullptr;
+}
+
 const relay::ClusterNode* emulated_primary(const Session& session, const PoolPlan& pool) {
-  if (!pool.sentinel || !is_at_listed_address(session, pool)) return nullptr;
+  if (!pool.sentinel || pool.sentinel->has_own_port || !is_at_listed_address(session, pool))
+    return nullptr;
   const relay::ClusterNodes& listed = *pool.cluster_nodes;
   return listed.primary != 0 ? &listed.nodes[listed.primary] : nullptr;
 }

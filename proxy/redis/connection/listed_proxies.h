@@ -1,4 +1,4 @@
-// What emulate_cluster and emulate_sentinel share: which clients learn of the other proxies, and
+// What cluster clients and Sentinel clients share: which of them learn of the other proxies, and
 // when clients must leave this one.
 #pragma once
 
@@ -21,7 +21,10 @@ OwnAddress own_address(const Session& session);
 bool reaches_nodes(const Session& session, const relay::ClusterNodes& nodes);
 /// Returns true if the client has come to the listener that the pool's list of proxies names.
 bool is_at_listed_address(const Session& session, const PoolPlan& pool);
-/// Returns the proxy whose replica this one is to a client of emulate_sentinel, or nullptr.
+/// Returns nullptr unless the client's port answers as a Sentinel. `pool` has that port.
+const relay::SentinelPlan* sentinel_of(const Session& session, const PoolPlan& pool);
+/// Returns the proxy whose replica this one is, or nullptr. A data port shows a replica only with
+/// emulate_sentinel and without a Sentinel port.
 const relay::ClusterNode* emulated_primary(const Session& session, const PoolPlan& pool);
 
 /// Closes the clients at the listed address when this proxy becomes impaired, as Sentinel does at a

@@ -7,6 +7,7 @@
 
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/connection/listed_proxies.h"
 
 namespace quorate::redis {
 
@@ -23,13 +24,13 @@ constexpr std::string_view kDefault = "default";
 void Users::begin(Session& session) {
   session.user = find(session, kDefault);
   session.traces.login_slot = session.slots.next();
-  session.authenticated = password_matches(session, kDefault, "");
+  session.authenticated = !session.at_sentinel_port && password_matches(session, kDefault, "");
   session.reads_replicas = relay_.pools[session.listener_pool].plan->reads_from_replicas;
   session.restrict_commands();
 }
 
 bool Users::renew(Session& session) {
-  if (session.is_canary) return true;
+  if (session.is_canary || session.at_sentinel_port) return true;
   const bool is_named = session.user_name() != kDefault;
   const auto before = std::exchange(session.user, find(session, session.user_name()));
   session.restrict_commands();
@@ -49,29 +50,37 @@ std::shared_ptr<const AclUser> Users::find(const Session& session, std::string_v
 
 bool Users::password_matches(const Session& session, std::string_view user,
                              std::string_view password) const {
-  if (const auto named = find(session, user)) return named->accepts(password);
+  const PoolPlan& pool = *relay_.pools[session.listener_pool].plan;
+  // A user without a password must not open a Sentinel port that has one.
+  const bool needs_password =
+      session.at_sentinel_port && pool.sentinel && !pool.sentinel->password.empty();
+  if (const auto named = find(session, user))
+    return named->accepts(password) && !(needs_password && named->accepts(""));
   if (user != kDefault) return false;
-  const std::string& secret = relay_.pools[session.listener_pool].plan->password;
-  return secret.empty() || wire::sha256_hex(password) == wire::sha256_hex(secret);
+  if (pool.password.empty()) return !needs_password;
+  return wire::sha256_hex(password) == wire::sha256_hex(pool.password);
 }
 
 bool Users::is_sentinel_login(const Session& session, std::string_view user,
                               std::string_view password) const {
-  const auto& sentinel = relay_.pools[session.listener_pool].plan->sentinel;
-  return sentinel && !sentinel->password.empty() && user == sentinel->user &&
+  const auto* sentinel = sentinel_of(session, *relay_.pools[session.listener_pool].plan);
+  return sentinel != nullptr && !sentinel->password.empty() && user == sentinel->user &&
          wire::sha256_hex(password) == wire::sha256_hex(sentinel->password);
 }
 
 bool Users::may_ask_sentinel(const Session& session) const {
-  const auto& sentinel = relay_.pools[session.listener_pool].plan->sentinel;
-  return sentinel && (sentinel->password.empty() || session.authenticated ||
-                      (session.details != nullptr && session.details->has_sentinel_login));
+  const auto* sentinel = sentinel_of(session, *relay_.pools[session.listener_pool].plan);
+  return sentinel != nullptr &&
+         (sentinel->password.empty() || session.authenticated ||
+          (session.details != nullptr && session.details->has_sentinel_login));
 }
 
 bool Users::authenticate(Session& session, std::string_view user, std::string_view password) {
   const bool is_for_sentinel = is_sentinel_login(session, user, password);
-  if (is_for_sentinel) session.own_details().has_sentinel_login = true;
-  if (!password_matches(session, user, password)) return is_for_sentinel;
+  const bool is_user = password_matches(session, user, password);
+  if (is_for_sentinel || (is_user && session.at_sentinel_port))
+    session.own_details().has_sentinel_login = true;
+  if (!is_user || session.at_sentinel_port) return is_for_sentinel || is_user;
   if (user != session.user_name()) {  // WATCH and CLIENT TRACKING keep their links
     session.for_each_lent([](link::Link& lent) {
       if (lent.user != link::kNoUser) lent.user = link::kMixedUsers;

@@ -31,10 +31,10 @@ class Users {
   std::shared_ptr<const wire::AclUser> find(const Session& session, std::string_view name) const;
   bool password_matches(const Session& session, std::string_view user,
                         std::string_view password) const;
-  /// Returns true for the login of emulate_sentinel, which gives no access to data.
+  /// Returns true for the login of the Sentinel, which gives no access to data.
   bool is_sentinel_login(const Session& session, std::string_view user,
                          std::string_view password) const;
-  /// Returns true if the pool emulates a Sentinel, and the session may use its commands.
+  /// Returns true if the port answers as a Sentinel, and the session may use its commands.
   bool may_ask_sentinel(const Session& session) const;
   /// Returns false if the password is wrong. Otherwise logs the session in: as a user, at the
   /// Sentinel, or both.

@@ -49,7 +49,7 @@ struct ConnectionFamilies {
   ConnectionCommands commands{{relay, shared.subscriptions, shared.invalidations, shared.monitors,
                                shared.replies, shared.server, shared.users}};
   ClusterEmulation cluster{relay, shared.replies, shared.server};
-  SentinelCommands sentinel{relay, shared.replies, shared.users, client_questions};
+  SentinelCommands sentinel{relay, shared.replies, shared.server, shared.users, client_questions};
   ImpairedProxyCloser impaired_proxy_closer{relay};
   QuorateCommand quorate{relay, shared.replies};
   LocalCommands local{{relay, shared.quorum_driver, shared.replies, shared.databases,

@@ -7,7 +7,9 @@
 #include <utility>
 
 #include "backends/wire/resp_write.h"
+#include "consensus/base/format.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/connection/listed_proxies.h"
 
 namespace quorate::redis {
 
@@ -18,6 +20,8 @@ using wire::RedisCommand;
 namespace {
 
 constexpr size_t kLongestSentinelWord = 1024;
+constexpr size_t kLongestShownCommand = 64;
+constexpr std::string_view kNoSentinelLogin = "NOAUTH Authentication required.";
 
 using InstanceFields = std::initializer_list<std::pair<std::string_view, std::string_view>>;
 
@@ -39,7 +43,7 @@ void append_master(std::string& out, const SentinelView& view, bool resp3) {
                   {{"role-reported", "master"},
                    {"config-epoch", "0"},
                    {"num-slaves", std::to_string(view.replicas().size())},
-                   {"num-other-sentinels", std::to_string(view.proxies.size() - 1)},
+                   {"num-other-sentinels", std::to_string(view.other_sentinels.size())},
                    {"quorum", "1"}});
 }
 
@@ -66,8 +70,8 @@ void append_replica_list(std::string& out, const SentinelView& view, bool resp3)
 }
 
 void append_sentinel_list(std::string& out, const SentinelView& view, bool resp3) {
-  wire::append_array(out, view.proxies.size() - 1);
-  for (const relay::ClusterNode& proxy : std::span(view.proxies).subspan(1)) {
+  wire::append_array(out, view.other_sentinels.size());
+  for (const relay::ClusterNode& proxy : view.other_sentinels) {
     append_instance(out, resp3, proxy.id, proxy, "sentinel", {});
   }
 }
@@ -98,10 +102,23 @@ constexpr auto kMasterSubcommands = std::to_array<MasterSubcommand>({
 
 Stop SentinelCommands::run(Session& session, const wire::CommandLookup& lookup,
                            Arguments arguments) {
-  if (!relay_.pools[session.listener_pool].plan->sentinel || session.is_canary ||
-      in_multi(session)) {
+  if (sentinel_of(session, *relay_.pools[session.listener_pool].plan) == nullptr ||
+      session.is_canary || in_multi(session)) {
     return std::nullopt;
   }
+  if (const Stop stop = answer(session, lookup, arguments)) return stop;
+  // AUTH, HELLO, RESET and QUIT are those of every port.
+  const bool is_common =
+      lookup.spec != nullptr && lookup.spec->flags.has(wire::CommandFlag::kNoAuth);
+  if (!session.at_sentinel_port || is_common) return std::nullopt;
+  if (!users_.may_ask_sentinel(session)) return replies_.refuse(session, kNoSentinelLogin);
+  return replies_.refuse(session, "ERR unknown command '" +
+                                      base::printable(arguments.front(), kLongestShownCommand) +
+                                      "': this is a Sentinel port, which has no data");
+}
+
+Stop SentinelCommands::answer(Session& session, const wire::CommandLookup& lookup,
+                              Arguments arguments) {
   const bool is_known = lookup.error == wire::CommandError::kNone;
   if (!is_known && equal_ignoring_case(arguments.front(), "SENTINEL"))
     return run_subcommand(session, arguments);
@@ -131,8 +148,10 @@ Stop SentinelCommands::run_without_user(Session& session, Arguments arguments) {
                          : wire::append_simple(reply, "PONG");
   } else if (is(0, "CLIENT") && (is(1, "SETNAME") || is(1, "SETINFO"))) {
     return replies_.ok(session);
+  } else if (is(0, "CLIENT") && is(1, "ID")) {
+    wire::append_integer(reply, static_cast<int64_t>(session.client_id));
   } else if (is(0, "INFO")) {
-    wire::append_verbatim(reply, "# Server\r\nredis_mode:sentinel\r\n", is_resp3(session));
+    wire::append_verbatim(reply, info_text(session), is_resp3(session));
   } else if (is(0, "ROLE")) {
     const std::vector<const PoolPlan*> pools = pools_of(session);
     wire::append_array(reply, 2);
@@ -145,8 +164,7 @@ Stop SentinelCommands::run_without_user(Session& session, Arguments arguments) {
 }
 
 DispatchResult SentinelCommands::run_subcommand(Session& session, Arguments arguments) {
-  if (!users_.may_ask_sentinel(session))
-    return replies_.refuse(session, "NOAUTH Authentication required.");
+  if (!users_.may_ask_sentinel(session)) return replies_.refuse(session, kNoSentinelLogin);
   if (session.in_subscriber_mode())
     return replies_.refuse(session, "ERR Can't execute 'sentinel' while subscribed");
   std::vector<std::string> words;
@@ -192,6 +210,25 @@ std::string SentinelCommands::reply_to(const Session& session,
     wire::append_error(reply, "ERR No such master with that name");
   }
   return reply;
+}
+
+std::string SentinelCommands::info_text(const Session& session) const {
+  const std::vector<const PoolPlan*> pools = pools_of(session);
+  std::string text = "# Server\r\nredis_version:";
+  text.append(server_.version(session)).append("\r\nredis_mode:sentinel\r\n\r\n# Sentinel\r\n");
+  text.append("sentinel_masters:").append(std::to_string(pools.size())).append("\r\n");
+  for (size_t i = 0; i < pools.size(); ++i) {
+    const SentinelView view = sentinel_view(relay_, session, *pools[i]);
+    const relay::ClusterNode& master = view.master();
+    text.append("master").append(std::to_string(i)).append(":name=").append(view.name);
+    text.append(",status=").append(master.is_ready ? "ok" : "sdown");
+    text.append(",address=").append(master.host).append(":").append(std::to_string(master.port));
+    text.append(",slaves=").append(std::to_string(view.replicas().size()));
+    text.append(",sentinels=")
+        .append(std::to_string(view.other_sentinels.size() + 1))
+        .append("\r\n");
+  }
+  return text;
 }
 
 std::vector<const PoolPlan*> SentinelCommands::pools_of(const Session& session) const {

@@ -8,6 +8,7 @@
 
 #include "backends/wire/glob.h"
 #include "backends/wire/resp_write.h"
+#include "proxy/redis/connection/listed_proxies.h"
 
 namespace quorate::redis {
 
@@ -57,9 +58,11 @@ Stop SentinelEvents::subscribe(Session& session, TopicKind kind, Arguments names
   const bool has_only_events = session.has_sentinel_topics() || !session.authenticated;
   const bool are_events = std::ranges::all_of(names, [&](std::string_view name) {
     return name.size() <= kMaxSentinelTopicBytes &&
-           (name.starts_with('*') ? has_only_events : names_event(name));
+           (session.at_sentinel_port ||
+            (name.starts_with('*') ? has_only_events : names_event(name)));
   });
-  if (!session.has_sentinel_topics() && (!are_events || session.is_subscribed()))
+  if (!session.at_sentinel_port && !session.has_sentinel_topics() &&
+      (!are_events || session.is_subscribed()))
     return std::nullopt;
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   auto& topics = session.own_subscriber().sentinel_topics;
@@ -81,11 +84,11 @@ Stop SentinelEvents::subscribe(Session& session, TopicKind kind, Arguments names
 }
 
 Stop SentinelEvents::unsubscribe(Session& session, TopicKind kind, Arguments names) {
-  if (!session.has_sentinel_topics()) return std::nullopt;
+  if (!session.at_sentinel_port && !session.has_sentinel_topics()) return std::nullopt;
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   if (names.size() > kMaxSentinelTopics)
     return replies_.refuse(session, "ERR too many Sentinel events");
-  auto& topics = session.subscriber->sentinel_topics;
+  auto& topics = session.own_subscriber().sentinel_topics;
   std::vector<std::string> removed(names.begin(), names.end());
   for (const auto& [its_kind, name] : topics) {
     if (names.empty() && its_kind == kind) removed.push_back(name);
@@ -110,11 +113,17 @@ void SentinelEvents::on_plan() {
   for (const auto& entry : former) {
     const PoolPlan& before = *entry.second;
     const PoolPlan* now = pools_.contains(before.id) ? pools_.at(before.id).get() : nullptr;
-    if (now != nullptr && now->cluster_nodes == before.cluster_nodes) continue;
+    if (now != nullptr && now->cluster_nodes == before.cluster_nodes &&
+        now->sentinel == before.sentinel)
+      continue;
     relay_.clients.for_each([&](Session& session) {
-      if (!session.has_sentinel_topics()) return;
-      if (!pools_.contains(session.listener_pool)) return relay_.clients.kill(session);
-      if (now == nullptr || !shares_sentinel(*pools_.at(session.listener_pool), *now)) return;
+      if (!session.has_sentinel_topics() && !session.at_sentinel_port) return;
+      const auto listener = pools_.find(session.listener_pool);
+      if (listener == pools_.end() || sentinel_of(session, *listener->second) == nullptr)
+        return relay_.clients.kill(session);
+      if (!session.has_sentinel_topics() || now == nullptr ||
+          !shares_sentinel(*listener->second, *now))
+        return;
       tell_changes(session, sentinel_view(relay_, session, before),
                    sentinel_view(relay_, session, *now));
     });

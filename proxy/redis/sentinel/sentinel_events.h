@@ -35,7 +35,7 @@ class SentinelEvents final : public Receiver {
 
   Core& relay_;
   OwnReplies& replies_;
-  std::map<cluster::PoolId, std::shared_ptr<const PoolPlan>> pools_;  // with emulate_sentinel
+  std::map<cluster::PoolId, std::shared_ptr<const PoolPlan>> pools_;  // those with a Sentinel
 };
 
 }  // namespace quorate::redis

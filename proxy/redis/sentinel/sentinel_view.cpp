@@ -1,5 +1,8 @@
 #include "proxy/redis/sentinel/sentinel_view.h"
 
+#include <span>
+#include <utility>
+
 #include "proxy/redis/connection/listed_proxies.h"
 
 namespace quorate::redis {
@@ -21,7 +24,18 @@ bool shares_sentinel(const PoolPlan& listener, const PoolPlan& pool) {
 SentinelView sentinel_view(Core& relay, const Session& session, const PoolPlan& pool) {
   const relay::ClusterNodes& listed = *pool.cluster_nodes;
   SentinelView view{pool.sentinel->master_name, listed.nodes, listed.primary};
-  if (!reaches_nodes(session, listed)) view = {view.name, {{.id = listed.nodes.front().id}}};
+  if (!reaches_nodes(session, listed))
+    view = {view.name,
+            {{.id = listed.nodes.front().id, .is_ready = listed.nodes.front().is_ready}}};
+  for (relay::ClusterNode other : std::span(view.proxies).subspan(1)) {
+    if (other.sentinel_port != 0) {
+      other.host = other.sentinel_host;
+      other.port = other.sentinel_port;
+    } else if (session.at_sentinel_port) {
+      continue;
+    }
+    view.other_sentinels.push_back(std::move(other));
+  }
   relay::ClusterNode& self = view.proxies.front();
   if (self.id.empty()) self.id = relay.facts.run_id;
   if (!self.host.empty()) return view;

@@ -1,4 +1,4 @@
-// SentinelView: a pool with emulate_sentinel as one client sees it. The first ready proxy is the
+// SentinelView: a pool as one Sentinel client sees it. The first ready proxy is the
 // master, the other ready proxies are its replicas, and every proxy is a Sentinel.
 #pragma once
 
@@ -14,6 +14,7 @@ struct SentinelView {
   std::vector<relay::ClusterNode>
       proxies;  ///< this proxy is the first; each has an id and an address
   size_t primary = 0;
+  std::vector<relay::ClusterNode> other_sentinels{};
 
   /// The master is not ready only if no proxy is.
   const relay::ClusterNode& master() const { return proxies[primary]; }

@@ -35,6 +35,10 @@ void log_in_by_certificate(const PoolPlan& pool, session::Session& session,
   if (pool.protocol != cluster::Protocol::kRedis || pool.users == nullptr) return;
   const wire::AclUser* user = user_of_certificate(*pool.users, verified, from);
   if (user == nullptr) return;
+  if (session.at_sentinel_port) {
+    session.own_details().has_sentinel_login = true;
+    return;
+  }
   session.user = {pool.users, user};  // keeps the whole user list alive
   session.authenticated = true;
   session.own_details().user = user->name;

@@ -57,7 +57,7 @@ void ClientReader::consume_slow_path(Session& session, const char* begin, const 
   }
   if (!session.authenticated && session.wait == Wait::kAnswered &&
       session.backlog_bytes() > limits::kOutputHighWater / 2) {
-    return clients_.cut_off(session);  // the same holds behind a command of emulate_sentinel
+    return clients_.cut_off(session);  // the same holds behind the command SENTINEL
   }
   if (session.wait == Wait::kNone && session.backlog == nullptr) {
     meter_.on_arrival(session);

@@ -98,6 +98,7 @@ MovedClient SessionTransfer::export_session(Session& session) {
                      .has_written = session.has_written,
                      .has_written_elsewhere = session.has_written_elsewhere,
                      .is_raw = session.is_raw};
+  client.at_sentinel_port = session.at_sentinel_port;
   if (const session::ClientDetails* details = session.details.get()) {
     client.user = details->user;
     client.name = details->name;
@@ -141,6 +142,11 @@ bool import_session(Core& core, Session& session, const MovedClient& client) {
                              .no_evict = client.no_evict,
                              .follows_redirects = client.follows_redirects,
                              .has_sentinel_login = client.has_sentinel_login};
+  }
+  if (client.at_sentinel_port) {
+    session.limit_to_sentinel();
+    const auto& sentinel = core.pools[session.listener_pool].plan->sentinel;
+    return sentinel && sentinel->has_own_port;
   }
   if (!client.authenticated) return true;  // it has the rights of a new client
   session.authenticated = true;

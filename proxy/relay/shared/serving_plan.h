@@ -97,13 +97,15 @@ struct RoutedPrefix {
   bool is_untrusted = false;  ///< only the map sends these keys to their pool, which encrypts some
 };
 
-/// A proxy as the clients of emulate_cluster and emulate_sentinel see it.
+/// A proxy as cluster clients and Sentinel clients see it.
 struct ClusterNode {
   cluster::SessionId session{};  ///< 0 unless the proxy may own slots that clients see
   std::string id;                ///< 40 hexadecimal digits; empty outside a cluster
   std::string host{};            ///< empty if the proxy advertises no address
   uint16_t port = 0;
   bool is_ready = true;
+  std::string sentinel_host{};  ///< of another proxy's Sentinel port; empty if none is known
+  uint16_t sentinel_port = 0;
 
   bool operator==(const ClusterNode&) const = default;
 };
@@ -121,11 +123,13 @@ struct ClusterNodes {
   bool operator==(const ClusterNodes&) const = default;
 };
 
-/// The settings of emulate_sentinel.
+/// The settings of a pool that answers as a Sentinel.
 struct SentinelPlan {
   std::string master_name;
   std::string user;
-  std::string password;  ///< empty if the commands of a Sentinel need no login
+  std::string password;           ///< empty if the commands of a Sentinel need no login
+  bool has_own_port = false;      ///< sentinel_listen
+  bool is_on_data_ports = false;  ///< emulate_sentinel
 
   bool operator==(const SentinelPlan&) const = default;
 };

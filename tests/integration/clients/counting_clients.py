@@ -1,4 +1,4 @@
-"""Real clients that find the proxies by emulate_sentinel or emulate_cluster. Each program gets a
+"""Real clients that find the proxies by sentinel_listen or emulate_cluster. Each program gets a
 role and addresses, and its passwords in the environment; all else is the library's default, except
 for one setting of node-redis 5 (clients/counting.js). Each program
 repeats INCR, or GET as a "replica", and prints "ok REPLY" or "error TEXT" for each."""
@@ -6,14 +6,25 @@ repeats INCR, or GET as a "replica", and prints "ok REPLY" or "error TEXT" for e
 import os
 import sys
 
-from harness import CLIENT_PROGRAMS, NEEDS_NPM_CLIENTS, TIME_FACTOR, has_npm_clients, newest_redis_py, wait_until
+from harness import (
+    CLIENT_PROGRAMS,
+    HOST,
+    NEEDS_NPM_CLIENTS,
+    TIME_FACTOR,
+    free_port,
+    has_npm_clients,
+    newest_redis_py,
+    wait_until,
+)
 from harness.quorum import QuorumTest
 from harness.resp import Resp
 from harness.shards import ShardsTest
 from harness.upgrades import upgrade
 
 PASSWORD = "for-data"
-SENTINEL = {"emulate_sentinel": True, "sentinel_name": "mymaster"}
+OWN_PORT = "each member gets a free port"
+SENTINEL = {"sentinel_listen": OWN_PORT, "sentinel_name": "mymaster"}
+SENTINEL_ON_DATA_PORT = {"emulate_sentinel": True, "sentinel_name": "mymaster"}
 
 
 def programs():
@@ -34,8 +45,13 @@ def programs():
     return found
 
 
+def sentinel_port(member):
+    """Returns the address of the Sentinel port, or else of the data port."""
+    return member.pools["p"].get("sentinel_listen") or member.proxy.address()
+
+
 def ask(member, *words):
-    with Resp(member.proxy.address()) as client:
+    with Resp(sentinel_port(member) if words[0] == "SENTINEL" else member.proxy.address()) as client:
         client.ask("AUTH", PASSWORD)
         return client.ask(*words)
 
@@ -76,30 +92,41 @@ class CountingClientsTest(ShardsTest, QuorumTest):
     top = {"drain_timeout": "1s"}
     reads_failures = False
 
-    def start(self, mode="none", **pool):
+    def member(self, member_name, pool=None, **cluster):
+        if pool.get("sentinel_listen") == OWN_PORT:
+            pool = {**pool, "sentinel_listen": f"{HOST}:{free_port()}"}
+        return super().member(member_name, pool, **cluster)
+
+    def start(self, mode="none", options=(), **pool):
         """Returns three members; the first one is the primary."""
         pool = {"password": PASSWORD, "busy_timeout": "20s", **pool}
         if mode in ("async", "all"):
-            members = self.found_with_shards(self.shard_servers(), mode, "abc", **pool)
+            members = self.found_with_shards(self.shard_servers(options=options), mode, "abc", **pool)
         else:
-            backends = [self.redis().address for _ in range(3 if mode == "quorum" else 1)]
+            backends = [self.shard_server(*options).address for _ in range(3 if mode == "quorum" else 1)]
             members = self.found("abc", {"consistency": mode, "backends": backends, **pool})
         wait_until(lambda: all(ask(one, "MSET", "k", "v", "l", "w") == b"OK" for one in members), "the pool to serve")
+        if "sentinel_name" in pool:
+            wait_until(
+                lambda: all(len(ask(one, "SENTINEL", "sentinels", "mymaster")) == 2 for one in members), "the Sentinels"
+            )
         first = named(members)
         return sorted(members, key=lambda one: one is not first)
 
     def start_clients(self, members, commands):
         """Returns {(name, role): child}. A cluster client gets only the primary's address, except
-        for node-redis, which ignores replicas."""
+        for node-redis, which ignores replicas. A "plain" client gets the last proxy."""
         if not has_npm_clients():
             self.skip_part(NEEDS_NPM_CLIENTS)
         env = dict(os.environ, PASSWORD=PASSWORD)
         if password := members[0].pools["p"].get("sentinel_password"):
             env["SENTINEL_PASSWORD"] = password
-        addresses = [one.proxy.address() for one in members]
+        addresses = [sentinel_port(one) for one in members]
         clients = {}
         for (name, role), command in commands.items():
             known = addresses[:1] if role == "cluster" and "node-redis" not in name else addresses
+            if role == "plain":
+                known = [members[-1].proxy.address()]
             clients[name, role] = self.spawn([*command, role, *known], self.path(f"{name} {role}.log"), env=env)
             self.are_served({name: clients[name, role]})
         return clients

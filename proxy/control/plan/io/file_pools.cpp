@@ -30,6 +30,11 @@ std::vector<cluster::FilePool> pools_in_file(const config::Settings& settings,
     if (!address || address->text().size() > cluster::kMaxNameBytes) continue;
     pools.back().client_address = address->text();
     pools.back().has_client_tls = static_cast<bool>(address->tls);
+    const auto sentinel = advertised_sentinel(settings.cluster, pool);
+    if (!sentinel || map.cluster_version < 4 || sentinel->text().size() > cluster::kMaxNameBytes)
+      continue;
+    pools.back().sentinel_address = sentinel->text();
+    pools.back().has_sentinel_tls = static_cast<bool>(sentinel->tls);
   }
   std::ranges::sort(pools, {}, &cluster::FilePool::name);
   return pools;
