@@ -391,7 +391,7 @@ TRAITS(kSlowlogHelp,            kToProxy,             kNoWrite,  kAnyType, kLoca
 TRAITS(kSlowlogLen,             kToProxy,             kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)
 TRAITS(kSlowlogReset,           kToProxy,             kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)
 TRAITS(kTime,                   kToProxy,             kNoWrite,  kAnyType, kLocal,       kNoOptions, kBackendInMulti)
-TRAITS(kWait,                   kBound,               kMayWrite, kAnyType, kUnsupported, kNoOptions, kBackendInMulti)
+TRAITS(kWait,                   kBound,               kMayWrite, kAnyType, kLocal,       kNoOptions, kBackendInMulti)
 
 // Memory. A report is prose about one process, so reports cannot be joined.
 //     command             route           effect     reply     quorum        forms, traits

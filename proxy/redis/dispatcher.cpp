@@ -10,6 +10,8 @@
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/canary_keys.h"
+#include "proxy/redis/blocking/blocking_timeouts.h"
+#include "proxy/redis/blocking/known_copies.h"
 #include "proxy/redis/busy/script_calls.h"
 #include "proxy/redis/byzantine/served_commands.h"
 #include "proxy/redis/common/errors.h"
@@ -193,6 +195,8 @@ Stop Dispatcher::dispatch_own_name(Session& session, Arguments arguments, std::s
 DispatchResult Dispatcher::dispatch_learned(Session& session, const wire::CommandLookup& lookup,
                                             Arguments arguments, std::string_view raw) {
   if (const Stop stop = dispatch_own_name(session, arguments, raw)) return *stop;
+  if (is_waitaof(arguments) && relay_.pools[session.listener_pool].plan->is_quorum())
+    return dispatch({session, kWaitaofSpec, arguments, raw});
   if (const PoolPlan& own = *relay_.pools[session.pool].plan; own.distrusts_backends()) {
     return shared_.replies.refuse_and_abort(session,
                                             refusal_of_unlisted(lookup, arguments, own.name));

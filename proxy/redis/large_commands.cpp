@@ -152,7 +152,7 @@ void LargeCommands::upload(const Command& command, link::Link& link) {
         is_exempt_from_acks(*relay_.backends.pool_of(link).plan, command);
   }
   if (relay_.backends.of(link).pool() != session.listener_pool && may_write(command.spec)) {
-    session.has_written_elsewhere = true;
+    session.has_uncounted_write = true;
   }
 }
 

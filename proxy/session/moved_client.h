@@ -30,7 +30,7 @@ struct MovedClient {
   bool replies_off = false;
   bool skip_next_reply = false;
   bool has_written = false;
-  bool has_written_elsewhere = false;
+  bool has_uncounted_write = false;
   bool is_raw = false;
   std::string user;  ///< empty if the session has no ClientDetails
   std::string name;

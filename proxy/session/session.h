@@ -268,8 +268,9 @@ struct Session : link::Channel, SlowPathFlags {
   uint32_t last_write_slot = 0;  ///< slot of the last command that may change data
   bool has_written = false;
   bool has_sent_exec = false;  ///< quorum pools: `expected_reply` also stands for a transaction
-  bool has_written_elsewhere =
-      false;  ///< in another pool than `listener_pool`, since the last WAIT
+  /// Since the last WAIT, a write has gone to another pool than `listener_pool`, or has had an
+  /// unknown outcome in a quorum pool.
+  bool has_uncounted_write = false;
   uint8_t failed_logins = 0;
   bool has_waited_to_log_in = false;  ///< since the last wrong password
   uint32_t loss_number = 0;           ///< identifies the last link loss that left a write in doubt

@@ -87,14 +87,15 @@ std::string refusal_text(const wire::CommandSpec& spec, QuorumClass quorum_class
 
 std::optional<std::string> refusal_of_newer(std::string_view name, std::string_view pool) {
   static constexpr std::string_view kNewer[] = {
-      "arcount",    "ardel",        "ardelrange",  "arget",  "argetrange",  "argrep",   "arinfo",
-      "arinsert",   "arlastitems",  "arlen",       "armget", "armset",      "arnext",   "arop",
-      "arring",     "arscan",       "arseek",      "arset",  "delex",       "digest",   "hexpire",
-      "hexpireat",  "hexpiretime",  "hgetdel",     "hgetex", "hotkeys",     "hpersist", "hpexpire",
-      "hpexpireat", "hpexpiretime", "hpttl",       "hsetex", "httl",        "increx",   "msetex",
-      "trimslots",  "vadd",         "vcard",       "vdim",   "vemb",        "vgetattr", "vinfo",
-      "vismember",  "vlinks",       "vrandmember", "vrange", "vrem",        "vsetattr", "vsim",
-      "waitaof",    "xackdel",      "xcfgset",     "xdelex", "xidmprecord", "xnack"};
+      "arcount",   "ardel",    "ardelrange",  "arget",     "argetrange",  "argrep",
+      "arinfo",    "arinsert", "arlastitems", "arlen",     "armget",      "armset",
+      "arnext",    "arop",     "arring",      "arscan",    "arseek",      "arset",
+      "delex",     "digest",   "hexpire",     "hexpireat", "hexpiretime", "hgetdel",
+      "hgetex",    "hotkeys",  "hpersist",    "hpexpire",  "hpexpireat",  "hpexpiretime",
+      "hpttl",     "hsetex",   "httl",        "increx",    "msetex",      "trimslots",
+      "vadd",      "vcard",    "vdim",        "vemb",      "vgetattr",    "vinfo",
+      "vismember", "vlinks",   "vrandmember", "vrange",    "vrem",        "vsetattr",
+      "vsim",      "xackdel",  "xcfgset",     "xdelex",    "xidmprecord", "xnack"};
   for (const std::string_view newer : kNewer) {
     if (!base::equal_ignoring_case(name, newer)) continue;
     wire::CommandSpec spec{};

@@ -203,7 +203,9 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
   pool.rollout = agreed.rollout;
   if (!agreed.shards.empty()) pool.follows_servers = pool.by_slot = false;
   if (agreed.spec.is_quorum()) {
-    pool.replicas_per_key = agreed.spec.replicas;
+    pool.replicas_per_key = pool.least_replicas = agreed.spec.replicas;
+    for (const cluster::SlotReplicas& replicas : agreed.replica_sets)
+      pool.least_replicas = std::min<uint32_t>(pool.least_replicas, replicas.count);
     pool.follows_servers = pool.by_slot = pool.reads_from_replicas = false;
     // A quorum command needs a deadline, because replicas may never reply.
     pool.limits.request_timeout = pool.limits.wait_limit();
@@ -231,6 +233,9 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     if (one.node.on_ring) pool.holders.insert(server);
   }
   pool.epoch = view.epoch;
+  pool.syncs_every_write = std::ranges::all_of(backends, [](const cluster::Backend* one) {
+    return one->persistence == cluster::Persistence::kAlways;
+  });
   pool.hides_data_ids = !agreed.is_released() && hides_data_ids(backends);
   if (is_in_cluster_ && agreed.spec.protocol == cluster::Protocol::kMemcached) {
     pool.fence_item =

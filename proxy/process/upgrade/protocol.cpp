@@ -63,7 +63,7 @@ struct UpgradeFormat {
         m.selection | (m.is_raw ? kRawClient : 0) | (m.has_sentinel_login ? kSentinelLogin : 0) |
         (m.at_sentinel_port ? kAtSentinelPort : 0) | (m.peer.ip_bytes != 0 ? kProxiedClient : 0);
     io(selection, m.failed_logins, m.flavor_known, m.authenticated, m.replies_off,
-       m.skip_next_reply, m.has_written, m.has_written_elsewhere, m.user, m.name, m.library_name,
+       m.skip_next_reply, m.has_written, m.has_uncounted_write, m.user, m.name, m.library_name,
        m.library_version, m.no_evict, m.follows_redirects, m.unread, m.tls);
     if ((selection & kProxiedClient) != 0) {
       for (auto& byte : m.peer.ip) io(byte);

@@ -8,6 +8,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"
+#include "proxy/redis/blocking/known_copies.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/data/config_secrets.h"
 #include "proxy/redis/slowlog/slowlog_commands.h"
@@ -139,7 +140,12 @@ void ExecReplies::send(Session& session, std::string_view reply,
 
 void ExecReplies::run_own(Session& session, std::string_view raw) {
   wire::frame_request(raw.data(), raw.data() + raw.size(), {}, framed_);
-  const wire::CommandSpec& spec = *wire::look_up_command(framed_.arguments).spec;
+  const wire::CommandSpec& spec =
+      is_waitaof(framed_.arguments) ? kWaitaofSpec : *wire::look_up_command(framed_.arguments).spec;
+  if (spec.id == wire::RedisCommand::kWait) {  // only a quorum pool queues it here
+    const KnownCopies copies = take_known_copies(session, *relay_.pools[session.pool].plan);
+    return relay_.output.reply(session, reply_to_wait(framed_.arguments, copies));
+  }
   // EXEC has ended the WATCH already.
   if (spec.id == wire::RedisCommand::kUnwatch) return relay_.output.reply(session, kOkReply);
   if (waits(spec.id, framed_.arguments)) {  // it is queued here only for its invalid timeout

@@ -9,6 +9,7 @@
 #include "backends/wire/key_walk.h"
 #include "backends/wire/route_class.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"
+#include "proxy/redis/blocking/known_copies.h"
 #include "proxy/redis/common/errors.h"
 
 namespace quorate::redis {
@@ -124,8 +125,12 @@ Stop PrefixRouter::enter_without_keys(const Command& command) {
         session,
         "ERR BCAST cannot report keys that a rule puts in another pool: use a PREFIX without them");
   }
-  if (waits_for_writes(command.spec, command.arguments) &&
-      std::exchange(session.has_written_elsewhere, false)) {
+  if (waits_for_writes(command.spec, command.arguments) && session.has_uncounted_write &&
+      !plan_of(session.listener_pool).is_quorum()) {
+    // Redisson asks for no replica, and its lock fails after an error.
+    if (!in_multi(session) && command.arguments[command.arguments.size() - 2] == "0")
+      return replies_.send(session, reply_to_wait(command.arguments, {}));
+    session.has_uncounted_write = false;
     return replies_.refuse_and_abort(
         session, "ERR this client has written to another pool, whose replicas cannot be counted");
   }
@@ -207,7 +212,7 @@ void PrefixRouter::leave(const Command& command, DispatchResult progress) {
 void PrefixRouter::note_sent_elsewhere(const Command& command) {
   Session& session = command.session;
   if (may_write(command.spec) && command.spec.id != RedisCommand::kWatch) {
-    session.has_written_elsewhere = true;
+    session.has_uncounted_write = true;
   }
   // No server tracks these keys, so the client is told at once not to keep them.
   if (session.tracking != nullptr && session.slots.is_open(slot_)) {

@@ -167,6 +167,7 @@ void ClientOperations::finish(base::SlabId id, quorum::End end, std::string_view
   for (const auto& running : operation->tracked) tracked_.finish(running, reply, found);
   if (Session* client = relay_.clients.find(operation->client)) {
     room_.note_reply(*client, reply);
+    if (!has_run && reply.starts_with("-INDETERMINATE ")) client->has_uncounted_write = true;
     if (!has_run && is_fault_of_pool(reply) && !operation->is_silent) [[unlikely]] {
       if (operation->kind == Kind::kPop && client->blocked != nullptr) {
         client->closing = client->blocked->is_silent = true;  // as in Output::close_blocked()

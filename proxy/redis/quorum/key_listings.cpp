@@ -129,7 +129,10 @@ void KeyListings::advance(RunningListing& listing) {
 void KeyListings::on_flush_failed(const RunningListing& listing, std::string& error) {
   if (listing.has_deleted && !error.starts_with("-INDETERMINATE"))
     error.insert(1, "INDETERMINATE executed in part: ");
-  if (Session* client = relay_.clients.find_live(listing.session)) relay_.clients.hang_up(*client);
+  if (Session* client = relay_.clients.find_live(listing.session)) {
+    if (error.starts_with("-INDETERMINATE")) client->has_uncounted_write = true;
+    relay_.clients.hang_up(*client);
+  }
 }
 
 bool KeyListings::has_any_in(cluster::PoolId pool) {

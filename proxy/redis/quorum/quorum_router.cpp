@@ -2,6 +2,7 @@
 
 #include "backends/redis/quorum/command_class.h"
 #include "backends/redis/quorum/waiting_command.h"
+#include "proxy/redis/blocking/known_copies.h"
 
 namespace quorate::redis {
 
@@ -14,6 +15,12 @@ DispatchResult QuorumRouter::route(const Command& command) {
   if (const Stop stop = quorum_scripts_.intercept(command)) return *stop;
   if (kills_script(spec.id)) return router_.route(command);
   if (waits(spec.id, command.arguments)) return quorum_blocking_.block(command);
+  if (spec.id == wire::RedisCommand::kWait) {
+    Session& session = command.session;
+    if (session.slots.in_flight() != 0) return Wait::kAnswered;
+    return replies_.send(session,
+                         reply_to_wait(command.arguments, take_known_copies(session, *pool.plan)));
+  }
   const QuorumClass quorum_class = class_of(spec);
   switch (quorum_class) {
     case QuorumClass::kLocal: return router_.route(command);

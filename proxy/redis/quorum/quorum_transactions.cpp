@@ -32,7 +32,8 @@ constexpr std::string_view kWatchesTooMuch =
 bool is_answered_after_exec(const Command& command) {
   const RedisCommand id = command.spec.id;
   return id == RedisCommand::kPing || id == RedisCommand::kEcho || id == RedisCommand::kTime ||
-         id == RedisCommand::kUnwatch || ExecReplies::is_own(command) ||
+         id == RedisCommand::kUnwatch || id == RedisCommand::kWait ||
+         ExecReplies::is_own(command) ||
          (waits(id, command.arguments) && !timeout_of(id, command.arguments));
 }
 
@@ -147,6 +148,9 @@ Stop QuorumTransactions::enqueue_own(const Command& command) {
   if (const auto error = ExecReplies::error_of_one_more(command)) {
     return replies_.refuse_and_abort(command.session, *error);
   }
+  // WAIT also counts for the writes before MULTI.
+  if (command.spec.id == RedisCommand::kWait && command.session.slots.in_flight() != 0)
+    return Wait::kAnswered;
   if (const Stop stop = local_.prepare(command)) return stop;
   Transaction& transaction = *command.session.transaction;
   if (transaction.aborted) return std::nullopt;

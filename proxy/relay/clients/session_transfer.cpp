@@ -96,7 +96,7 @@ MovedClient SessionTransfer::export_session(Session& session) {
                      .replies_off = session.replies_off,
                      .skip_next_reply = session.skip_next_reply,
                      .has_written = session.has_written,
-                     .has_written_elsewhere = session.has_written_elsewhere,
+                     .has_uncounted_write = session.has_uncounted_write,
                      .is_raw = session.is_raw};
   client.at_sentinel_port = session.at_sentinel_port;
   if (const session::ClientDetails* details = session.details.get()) {
@@ -131,7 +131,7 @@ bool import_session(Core& core, Session& session, const MovedClient& client) {
   session.replies_off = client.replies_off;
   session.skip_next_reply = client.skip_next_reply;
   session.has_written = client.has_written;
-  session.has_written_elsewhere = client.has_written_elsewhere;
+  session.has_uncounted_write = client.has_uncounted_write;
   session.is_raw = client.is_raw;
   session.last_write_slot = session.slots.next() - 1;
   if (!client.user.empty()) {

@@ -22,7 +22,7 @@ session::MovedClient client_with_every_field() {
           .replies_off = true,
           .skip_next_reply = true,
           .has_written = true,
-          .has_written_elsewhere = true,
+          .has_uncounted_write = true,
           .user = "u",
           .name = "n",
           .library_name = "b",
