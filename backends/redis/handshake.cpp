@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "backends/redis/busy_threshold.h"
 #include "backends/redis/connection_names.h"
 #include "backends/redis/shard_poll.h"
 #include "backends/wire/own_spelling.h"
@@ -14,10 +15,6 @@
 namespace quorate::redis {
 
 namespace {
-
-/// The name of busy-reply-threshold that Redis 6 knows, too.
-constexpr std::string_view kBusyThreshold = "lua-time-limit";
-constexpr int64_t kDefaultBusyThresholdMs = 5000;
 
 std::string_view first_line(std::string_view reply) { return reply.substr(0, reply.find("\r\n")); }
 

@@ -329,6 +329,12 @@ struct NotePersistence {  ///< sets Backend::persistence; skips a server that ma
     Persistence persistence{};
   };
   std::vector<Server> servers;
+  /// The same look at a server's settings also gives Backend::busy_threshold_ms.
+  struct BusyThreshold {
+    BackendSerial backend{};
+    uint32_t time_ms = 0;
+  };
+  std::vector<BusyThreshold> busy_thresholds{};
 };
 /// Returns true if NotePersistence would change the record of the server.
 bool changes_record(const ClusterMap& map, const NotePersistence::Server& server);

@@ -213,7 +213,8 @@ struct Format {
     if (io.version() >= 4) io.unbounded(m.data_id);
     if (io.version() >= 4) io(m.refuses_data_id);
     if (io.version() >= 4)
-      io(m.unmarked_data, m.forgeries, m.former_incarnation, m.persistence, m.saves, m.replaces);
+      io(m.unmarked_data, m.forgeries, m.former_incarnation, m.persistence, m.saves, m.replaces,
+         m.busy_threshold_ms);
   }
   static void fields(auto& io, Is<Lease> auto& m) {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
@@ -311,7 +312,10 @@ struct Format {
   static void fields(auto& io, Is<NotePersistence::Server> auto& m) {
     io(m.backend, m.run_id, m.persistence);
   }
-  static void fields(auto& io, Is<NotePersistence> auto& m) { io(m.servers); }
+  static void fields(auto& io, Is<NotePersistence::BusyThreshold> auto& m) {
+    io(m.backend, m.time_ms);
+  }
+  static void fields(auto& io, Is<NotePersistence> auto& m) { io(m.servers, m.busy_thresholds); }
   static void fields(auto& io, Is<RaiseVersion> auto& m) { io(m.cluster_version); }
   static void fields(auto& io, Is<NoteRelease> auto& m) { io(m.member, m.release); }
   static void fields(auto& io, Is<SetShard::OutsideWrites> auto& m) {

@@ -49,7 +49,7 @@
 //                     writers_known_since, NoteOwnWrites, Session::checked_index, Loss::proof
 //                     NotePersistence, Backend::persistence, ReadmitBackend,
 //                     Backend::former_incarnation; ThawSlots admits, leaves a Loss, or is automatic
-//                     FilePool::sentinel_address and has_sentinel_tls
+//                     FilePool::sentinel_address and has_sentinel_tls, Backend::busy_threshold_ms
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     min_copies of PoolSpec and Shard, Shard::eligible, Pool::predates_min_copies
 //                     AddBackend::replaces, Backend::replaces

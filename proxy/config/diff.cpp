@@ -247,6 +247,13 @@ class Comparison {
     };
     const auto on_kept = [&](const PoolSettings& old, const PoolSettings& fresh) {
       compare(old, fresh, "pool." + fresh.name + ".");
+      if (old.follows_busy_threshold != fresh.follows_busy_threshold &&
+          old.consistency == fresh.consistency &&
+          old.limits.busy_timeout == fresh.limits.busy_timeout) {
+        add("pool." + fresh.name + ".busy_timeout",
+            fresh.follows_busy_threshold ? "follows the servers" : "no longer follows the servers",
+            Reload::kLive);
+      }
     };
     compare_named(before.pools, after.pools, "pool", on_removed, on_added, on_kept);
   }

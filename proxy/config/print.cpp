@@ -79,6 +79,7 @@ bool applies(const auto& key, const auto&) { return !key.traits.only; }
 bool applies(const Key<PoolSettings>& key, const PoolSettings& pool) {
   if (key.name == "listen") return !pool.listen.empty();
   if (key.name == "rule") return !pool.rules.empty();
+  if (key.name == "busy_timeout") return !pool.follows_busy_threshold;
   if (key.name == "close_on_failure") return pool.close_on_failure.has_value();
   return !key.traits.only || *key.traits.only == pool.protocol;
 }

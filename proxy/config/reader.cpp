@@ -274,6 +274,8 @@ void SettingsReader::fill_dependent_defaults(PoolSettings& pool, const std::stri
   const PoolSettings defaults = default_pool(pool.protocol, pool.distribution);
   if (!locations_.is_set(path + ".hash")) pool.hash = defaults.hash;
   if (!locations_.is_set(path + ".hash_tag")) pool.hash_tag = defaults.hash_tag;
+  pool.follows_busy_threshold =
+      pool.consistency == Consistency::kAll && !locations_.is_set(path + ".busy_timeout");
   if (!locations_.is_set(path + ".replicas") && pool.is_quorum())
     pool.replicas = trusts_servers(pool.consistency) ? 3 : cluster::kByzantineReplicas;
   for (size_t i = 0; i < pool.backends.size(); ++i) {

@@ -185,6 +185,8 @@ struct PoolSettings {
   std::vector<std::string> near_cache_prefixes{};
 
   PoolLimits limits{};
+  /// No key: the pool is "all" and has no busy_timeout. See backends/redis/busy_threshold.h.
+  bool follows_busy_threshold = false;
 
   // These are the defaults for a proxy that probes for itself. In a voter's file, load() fills in
   // those of cluster::DetectionSpec.

@@ -42,6 +42,9 @@ Applied carry_out(ClusterMap& map, const NotePersistence& change) {
     if (changes_record(map, server))
       map.backends.at(server.backend).persistence = server.persistence;
   }
+  for (const auto& [serial, time_ms] : change.busy_thresholds) {
+    if (map.backends.contains(serial)) map.backends.at(serial).busy_threshold_ms = time_ms;
+  }
   return {};
 }
 

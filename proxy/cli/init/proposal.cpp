@@ -6,6 +6,7 @@
 #include <iterator>
 #include <utility>
 
+#include "backends/redis/busy_threshold.h"
 #include "consensus/base/format.h"
 #include "consensus/cluster/shard.h"
 #include "proxy/config/address.h"
@@ -106,6 +107,16 @@ Proposed with_replicas(Proposal proposal, const std::vector<Servers>& groups) {
             : fmt::format("{} is the primary, and keeps its keys; its replicas: {}",
                           shard.front().address.text(),
                           addresses_of({shard.begin() + 1, shard.end()})));
+  }
+  const auto fails_over_soon = [](const Servers& shard) {
+    return shard.size() == 1 || std::ranges::all_of(shard, &SurveyedServer::has_low_busy_threshold);
+  };
+  if (proposal.consistency == Consistency::kAll &&
+      !std::ranges::all_of(proposal.nodes, fails_over_soon)) {
+    proposal.notes.push_back(fmt::format(
+        "if no command takes more than 2 s, give the servers `busy-reply-threshold {}` (Redis 6: "
+        "{}). A frozen primary then pauses clients for less than 4 s, not 6 s",
+        redis::kAdvisedBusyThresholdMs, redis::kBusyThreshold));
   }
   proposal.summary =
       proposal.consistency == Consistency::kAll

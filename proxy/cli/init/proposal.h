@@ -21,6 +21,7 @@ struct SurveyedServer : control::ServerFacts {
   config::Address address{};
   config::Login login{};
   bool has_sentinel = false;
+  bool has_low_busy_threshold = false;
   std::string marked{};  ///< whose data the mark of a cluster names; empty without a mark
 };
 

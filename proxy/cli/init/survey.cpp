@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "backends/redis/busy_threshold.h"
 #include "backends/redis/connection_names.h"
 #include "backends/redis/info.h"
 #include "backends/redis/pipeline.h"
@@ -128,6 +129,10 @@ std::string Survey::look_at(SurveyedServer& server, client::BlockingClient& line
   if (!info.fields().contains("# Keyspace")) return "does not tell its keys in INFO";
   const auto watchers = connection.ask({"PUBSUB", "NUMSUB", "__sentinel__:hello"}).elements;
   server.has_sentinel = !watchers.empty() && watchers.back().integer != 0;
+  const wire::RespTree threshold = connection.ask({"CONFIG", "GET", redis::kBusyThreshold});
+  server.has_low_busy_threshold =
+      redis::lowered_busy_threshold_ms(threshold.text_of(redis::kBusyThreshold)) ==
+      redis::kAdvisedBusyThresholdMs;
   return note_mark(connection, config::Protocol::kRedis, server);
 }
 

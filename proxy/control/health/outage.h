@@ -5,10 +5,14 @@
 // restart. A backend is *silent* if it accepts connections but does not reply, as during a long
 // command. A silent backend fails after `busy_timeout`, unless it answers other proxies.
 //
+// With a `busy_threshold`, silence fails after that shorter time, and only -BUSY gets the whole
+// `busy_timeout`. Shortly before its end the script is killed, which spares the shard a failover.
+//
 // Invariant: after one failure, every probe fails until a reply arrives. Pure. Called by Prober.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "consensus/base/time.h"
 
@@ -16,7 +20,8 @@ namespace quorate::control {
 
 /// The reason why a probe was not answered.
 enum class Symptom : uint8_t {
-  kSilent,       ///< connected, but no answer yet, or -BUSY
+  kSilent,       ///< connected, but no answer yet
+  kBusy,         ///< the answer was -BUSY
   kUnreachable,  ///< no connection was made in time
   kRefused,      ///< the connection was refused or closed, or the answer was an error
 };
@@ -24,6 +29,7 @@ enum class Symptom : uint8_t {
 struct OutageLimits {
   base::Duration grace{};
   base::Duration busy_timeout{};
+  std::optional<base::Duration> busy_threshold{};
 };
 
 class Outage {
@@ -37,6 +43,10 @@ class Outage {
   /// Returns true if the probe that ran from `began` to `now` counts as a failure.
   bool on_symptom(Symptom symptom, base::Instant began, base::Instant now, OutageLimits limits);
 
+  /// Returns true if the next probe that is not answered will count.
+  bool is_overdue() const { return is_overdue_; }
+  /// Returns true if a script that keeps the backend busy should be killed now.
+  bool is_kill_due(base::Instant now, const OutageLimits& limits) const;
   /// Returns the number of failed probes in a row.
   uint64_t failures() const { return failures_; }
   /// Returns zero if there is no outage.
@@ -49,6 +59,7 @@ class Outage {
   base::Instant refused_since_ = base::kNever;
   uint64_t failures_ = 0;
   bool is_overdue_ = false;  // an earlier probe has ended after busy_timeout
+  bool has_been_busy_ = false;
   bool has_answered_ = false;
 };
 

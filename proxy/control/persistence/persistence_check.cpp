@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "backends/redis/busy_threshold.h"
 #include "backends/redis/info.h"
 #include "backends/redis/persistence/persistence.h"
 #include "backends/redis/shard_poll.h"
@@ -20,6 +21,13 @@ constexpr int kRaisesAtOnce = 8;
 constexpr base::Duration kBetweenFailedSaves = std::chrono::seconds(10);
 /// Each save costs a fork, and the server may have failed for lack of memory.
 constexpr base::Duration kLongestBetweenFailedSaves = std::chrono::seconds(60);
+
+/// Returns false if too many records have come lately.
+bool pay_for_record(base::Instant& paid_until, base::Instant now) {
+  if (paid_until > now + kRaisesAtOnce * kTimePerRaise) return false;
+  paid_until = std::max(paid_until, now) + kTimePerRaise;
+  return true;
+}
 
 }  // namespace
 
@@ -69,11 +77,21 @@ std::optional<cluster::NotePersistence::Server> PersistenceCheck::on_look(
   }
   cluster::NotePersistence::Server note{backend.serial, backend.run_id, seen};
   if (!changes_record(map, note)) return std::nullopt;
-  if (seen > backend.persistence) {
-    if (raises_paid_until_ > now + kRaisesAtOnce * kTimePerRaise) return std::nullopt;
-    raises_paid_until_ = std::max(raises_paid_until_, now) + kTimePerRaise;
-  }
+  if (seen > backend.persistence && !pay_for_record(raises_paid_until_, now)) return std::nullopt;
   return note;
+}
+
+std::optional<uint32_t> PersistenceCheck::on_busy_threshold(const cluster::Backend& backend,
+                                                            const std::string& reply,
+                                                            base::Instant now) {
+  if (redis::is_transient_error(reply)) return std::nullopt;
+  uint32_t seen =
+      redis::lowered_busy_threshold_ms(wire::tree_of(reply).text_of(redis::kBusyThreshold));
+  // A threshold that keeps changing counts as the default, which is always safe.
+  if (seen != 0 && seen != backend.busy_threshold_ms &&
+      !pay_for_record(thresholds_paid_until_, now))
+    seen = 0;
+  return seen != backend.busy_threshold_ms ? std::optional(seen) : std::nullopt;
 }
 
 }  // namespace quorate::control

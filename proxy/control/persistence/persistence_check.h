@@ -29,6 +29,9 @@ class PersistenceCheck {
                                                           const cluster::Backend& backend,
                                                           std::span<const std::string> replies,
                                                           base::Instant now);
+  /// Returns the next Backend::busy_threshold_ms, or nullopt. `reply` is that of CONFIG GET.
+  std::optional<uint32_t> on_busy_threshold(const cluster::Backend& backend,
+                                            const std::string& reply, base::Instant now);
   /// Returns true if the server has refused to tell its settings at the last look.
   bool is_refused() const { return is_refused_; }
   /// Returns true if a BGSAVE should follow the next look. After a failed one, Redis refuses writes
@@ -39,6 +42,7 @@ class PersistenceCheck {
   bool is_refused_ = false;
   bool has_failed_save_ = false;
   base::Instant next_save_{};
+  base::Instant thresholds_paid_until_{};
   base::Duration save_backoff_{};      // zero until a save is repeated, and after one has succeeded
   base::Instant raises_paid_until_{};  // each raise adds kTimePerRaise
 };

@@ -223,6 +223,9 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     one.run_id = run_id_of(map, backend);
     if (agreed.spec.is_quorum()) one.database = 0;
     if (is_in_cluster_) one.mark_check = cluster::mark_check_of(map, backend);
+    if (from.follows_busy_threshold && pool.consistency == cluster::Consistency::kAll &&
+        backend.busy_threshold_ms != 0)
+      one.busy_threshold = std::chrono::milliseconds(backend.busy_threshold_ms);
     // A server keeps its id and its connections when a cutover gives it another backend's name.
     ids[backend.serial] = add(plan, std::move(one), may_migrate ? "" : backend.spec.name);
   }

@@ -44,7 +44,12 @@ int64_t ms_to_eject(const StatusPage& page, const relay::PoolPlan& pool) {
 void describe_timeouts(const StatusPage& page, const relay::PoolPlan& pool,
                        admin::PoolReply& reply) {
   const std::chrono::milliseconds unit(1);
-  reply.timeouts.busy_ms = pool.limits.busy_timeout / unit;
+  base::Duration longest{};
+  for (const cluster::BackendId node : pool.nodes) {
+    longest = std::max(longest,
+                       page.plan.backends[node]->busy_threshold.value_or(pool.limits.busy_timeout));
+  }
+  reply.timeouts.busy_ms = longest / unit;
   if (const int64_t ms = pool.limits.request_timeout / unit) reply.timeouts.request_ms = ms;
   if (const int64_t ms = ms_to_eject(page, pool)) reply.timeouts.eject_ms = ms;
   if (pool.reads_from_replicas) reply.reads = pool.read_zone.empty() ? "replica" : "nearest";

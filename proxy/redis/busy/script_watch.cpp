@@ -174,7 +174,10 @@ bool ScriptWatch::advance(uint64_t id, Watch& watch) {
                backend.limits().wait_limit() / 2);
   const bool delays_calls = goes_on && now >= watch.silent_since + delay;
   if (std::exchange(watch.delays_calls, delays_calls) != delays_calls) {
-    const auto until = relay_.cluster_time() + (watch.silent_since + kUntilBusyReply - now);
+    const relay::BackendPlan* server = relay_.pools.plan().find_backend(watch.backend);
+    const auto threshold = server != nullptr ? server->busy_threshold : std::nullopt;
+    const base::Duration wait = threshold ? *threshold + kBusyReplyMargin : kUntilBusyReply;
+    const auto until = relay_.cluster_time() + (watch.silent_since + wait - now);
     publish(id, watch.backend, static_cast<uint64_t>(until / std::chrono::milliseconds(1)),
             delays_calls ? watch.suspects.to_delay : std::vector<cluster::ScriptPattern>(),
             delays_calls);

@@ -18,6 +18,8 @@ namespace quorate::redis {
 
 /// A Redis answers nobody for the first 5 s of a script, unless its busy-reply-threshold is lower.
 inline constexpr base::Duration kUntilBusyReply = std::chrono::seconds(6);
+/// The part of that time in which the reply must arrive and be judged.
+inline constexpr base::Duration kBusyReplyMargin = std::chrono::seconds(1);
 
 class UrgentRequests final : public Receiver {
  public:

@@ -54,6 +54,8 @@ struct BackendPlan {
   /// Identifies the server process that the group admitted, or that a shard names. May be empty.
   std::string run_id;
   cluster::MarkCheck mark_check{};  ///< only in a cluster
+  /// Replaces busy_timeout for the probes. See backends/redis/busy_threshold.h.
+  std::optional<base::Duration> busy_threshold{};
 
   bool is_placeholder() const { return serial == cluster::BackendSerial{}; }
 };

@@ -69,7 +69,8 @@ void HealthChecker::on_plan() {
                                          : pool.probe_interval,
                          .timeout = pool.probe_timeout,
                          .busy_timeout = pool.limits.busy_timeout,
-                         .is_large = served->is_quorum() || served->has_shard_replicas()});
+                         .is_large = served->is_quorum() || served->has_shard_replicas(),
+                         .may_kill_scripts = served->holders.contains(id)});
     }
     health_.set_pool(served->id, health_options(pool, is_alone_), by_pool[served->id]);
   }

@@ -12,6 +12,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/log.h"
 #include "proxy/common/timer.h"
 
 namespace quorate::control {
@@ -81,6 +82,12 @@ struct Prober::Probe {
         binary(target.backend->id, link::Flavor::kMemcachedBinary, link::LinkKind::kMain) {}
 
   link::Link& link() { return speaks_binary ? binary : first; }
+  OutageLimits outage_limits() const {
+    // In a cluster, an ejection needs several failures seen by a majority. Without a cluster one
+    // failure may move keys, so the grace is longer.
+    return {target.timeout * (order != 0 ? 1 : 2), target.busy_timeout,
+            target.backend->busy_threshold};
+  }
 };
 
 Prober::Prober(uv_loop_t* loop, io::ReadBuffer& buffer, uint64_t seed, OnResult on_result,
@@ -356,9 +363,13 @@ void Prober::judge(Probe& probe, std::string_view reply) {
   if (!probe.busy_reply.empty()) {
     std::string why = std::exchange(probe.busy_reply, {});
     if (wire::is_error(reply, "UNKILLABLE ")) why = kUnkillable;
+    if (wire::tree_of(reply).text == "OK") {
+      common::log_warn("killed a script that kept a primary busy",
+                       {{"backend", probe.target.backend->label}});
+    }
     probe.asked = base::kNever;
     probe.tcp_check = Probe::TcpCheck::kNotTried;
-    return miss(probe, Symptom::kSilent, {.text = std::move(why)});
+    return miss(probe, Symptom::kBusy, {.text = std::move(why)});
   }
   const wire::RespTree pong = wire::tree_of(reply);
   // NOPERM counts as healthy: the server replied, although the user may not run PING.
@@ -373,14 +384,17 @@ void Prober::judge(Probe& probe, std::string_view reply) {
 }
 
 /// Sends the kill command that does not fit the script. It kills nothing, but a server gives it
-/// -UNKILLABLE if the script has written. No other command tells that.
+/// -UNKILLABLE if the script has written. No other command tells that. When the kill is due, sends
+/// the command that fits.
 void Prober::ask_if_killable(Probe& probe, std::string busy_reply) {
   const bool is_eval = busy_reply.find("SCRIPT KILL") != std::string::npos;
   const bool is_function = busy_reply.find("FUNCTION KILL") != std::string::npos;
   std::string request(redis::kProbe);
   if (is_eval || is_function) {
     request.clear();
-    wire::append_command(request, {is_eval ? "FUNCTION" : "SCRIPT", "KILL"});
+    const bool kills = probe.target.may_kill_scripts &&
+                       probe.outage.is_kill_due(common::monotonic_now(), probe.outage_limits());
+    wire::append_command(request, {is_eval == kills ? "SCRIPT" : "FUNCTION", "KILL"});
   }
   probe.busy_reply = std::move(busy_reply);
   send_request(probe, request);
@@ -447,19 +461,14 @@ void Prober::miss(Probe& probe, Symptom symptom, base::Error why) {
   probe.has_missed = true;
   const base::Instant now = common::monotonic_now();
   const ProbeTarget& target = probe.target;
-  // In a cluster, an ejection needs several failures seen by a majority. Without a cluster one
-  // failure may move keys, so the grace is longer.
-  const base::Duration grace = target.timeout * (probe.order != 0 ? 1 : 2);
-  const bool failed =
-      probe.outage.on_symptom(symptom, probe.began, now, {grace, target.busy_timeout});
+  const bool failed = probe.outage.on_symptom(symptom, probe.began, now, probe.outage_limits());
   if (probe.tcp_check == Probe::TcpCheck::kTried) {
     if (probe.outage.failures() >= kFailuresUntilUnreachable) {
       disconnect(probe);
       on_news_(target.backend->id, relay::BackendNews::kUnreachable);
     }
   } else if (probe.asked != base::kNever) {
-    const bool is_stuck = failed ? now - probe.asked >= kFailedSilence
-                                 : probe.outage.length(now) >= target.busy_timeout;
+    const bool is_stuck = failed ? now - probe.asked >= kFailedSilence : probe.outage.is_overdue();
     if (is_stuck) disconnect(probe);
   }
   end_round(probe, std::move(why));

@@ -48,6 +48,7 @@ struct ProbeTarget {
   base::Duration busy_timeout{};
   bool is_large =
       false;  ///< sends redis::large_probe(), which other proxies as backends may refuse
+  bool may_kill_scripts = false;  ///< see Outage::is_kill_due()
 };
 
 class Prober : public io::Stream::Listener {

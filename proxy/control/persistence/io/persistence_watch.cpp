@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "backends/redis/busy_threshold.h"
 #include "consensus/base/pacing.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
@@ -55,7 +56,10 @@ void PersistenceWatch::on_tick(const Tick& tick) {
     if (!stays) async_client_.end(entry.second.connection);
     return !stays;
   });
-  if (!is_on_duty) return notes_.clear();
+  if (!is_on_duty) {
+    busy_thresholds_.clear();
+    return notes_.clear();
+  }
   for (const auto& [serial, backend] : map.backends) {
     if (has_persistence_record(map, backend)) visit(backend, servers_[serial], tick.now);
   }
@@ -75,6 +79,7 @@ void PersistenceWatch::visit(const cluster::Backend& backend, Server& server, ba
     // This leader can never look, so it would not notice that the server stops syncing.
     if (backend.persistence == cluster::Persistence::kAlways)
       notes_[backend.serial] = {backend.serial, backend.run_id, cluster::Persistence::kUnknown};
+    if (backend.busy_threshold_ms != 0) busy_thresholds_[backend.serial] = 0;
     return rest(server);
   }
   if (!async_client_.is_open(server.connection)) {
@@ -82,19 +87,28 @@ void PersistenceWatch::visit(const cluster::Backend& backend, Server& server, ba
         server_plan(own, backend.spec.address, backend.spec.name), kPersistenceLookTimeout,
         [this, &server](const base::Error&) { rest(server); });
   }
-  redis::Pipeline commands = ask_for_persistence(
-      own != nullptr ? redis::CommandNames{own->rename_commands} : redis::CommandNames());
+  const auto names =
+      own != nullptr ? redis::CommandNames{own->rename_commands} : redis::CommandNames();
+  redis::Pipeline commands = ask_for_persistence(names);
   if (server.check.repeats_save(now)) commands.add({"BGSAVE"});
+  const bool asks_threshold = pool.spec.consistency == cluster::Consistency::kAll;
+  if (asks_threshold) commands.add({names("CONFIG"), "GET", redis::kBusyThreshold});
   server.next_look = base::kNever;
   async_client_.set_timeout(server.connection, kPersistenceLookTimeout);
   async_client_.ask(
       server.connection, commands.bytes, commands.count(),
-      [this, &server, serial = backend.serial](const auto& replies) {
+      [this, &server, asks_threshold, serial = backend.serial](const auto& replies) {
         const cluster::ClusterMap& map = topology_.map();
         notes_.erase(serial);
+        busy_thresholds_.erase(serial);
         if (const auto found = map.backends.find(serial); found != map.backends.end()) {
           auto note = server.check.on_look(map, found->second, replies, common::monotonic_now());
           if (note) notes_[serial] = std::move(*note);
+          if (asks_threshold) {
+            const auto time_ms = server.check.on_busy_threshold(found->second, replies.back(),
+                                                                common::monotonic_now());
+            if (time_ms) busy_thresholds_[serial] = *time_ms;
+          }
         }
         rest(server);
       });
@@ -109,10 +123,14 @@ void PersistenceWatch::rest(Server& server) {
 }
 
 void PersistenceWatch::propose(member::Membership& membership) {
-  if (is_proposing_ || notes_.empty()) return;
+  if (is_proposing_ || (notes_.empty() && busy_thresholds_.empty())) return;
   cluster::NotePersistence change;
   while (!notes_.empty() && change.servers.size() < kMaxPersistenceNotes)
     change.servers.push_back(std::move(notes_.extract(notes_.begin()).mapped()));
+  while (!busy_thresholds_.empty() && change.busy_thresholds.size() < kMaxPersistenceNotes) {
+    const auto entry = busy_thresholds_.extract(busy_thresholds_.begin());
+    change.busy_thresholds.push_back({entry.key(), entry.mapped()});
+  }
   is_proposing_ = true;
   membership.request(cluster::Change(change), [this, change, before = topology_.shared_map()](
                                                   const group::Outcome& outcome) {

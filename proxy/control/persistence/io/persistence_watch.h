@@ -1,6 +1,7 @@
 // PersistenceWatch: asks each Redis server of the cluster's pools for its persistence once a
 // second, and records the changes in the map (Backend::persistence). Only the leader does so, from
 // cluster version 4 on. PersistenceCheck decides. Runs on the control loop. A component of Process.
+// In an "all" pool, it does the same for Backend::busy_threshold_ms.
 #pragma once
 
 #include <uv.h>
@@ -45,6 +46,7 @@ class PersistenceWatch final : public Component {
   client::AsyncClient async_client_;
   std::map<cluster::BackendSerial, Server> servers_;  // a connection ends before its entry
   std::map<cluster::BackendSerial, cluster::NotePersistence::Server> notes_;  // not yet proposed
+  std::map<cluster::BackendSerial, uint32_t> busy_thresholds_;                // likewise
   bool is_proposing_ = false;
 };
 

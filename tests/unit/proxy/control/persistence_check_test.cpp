@@ -40,6 +40,30 @@ struct WatchedServer {
   base::Instant now{};
 };
 
+TEST_CASE("only a known and steady busy threshold below the default is recorded") {
+  WatchedServer server;
+  const auto record_after = [&server](const std::string& reply) {
+    const cluster::Backend& backend = server.map.backends.begin()->second;
+    if (const auto time_ms = server.check.on_busy_threshold(backend, reply, server.now))
+      cluster::done(server.map, cluster::NotePersistence{{}, {{backend.serial, *time_ms}}});
+    return backend.busy_threshold_ms;
+  };
+  const auto says = [](std::string_view value) {
+    return wire::encode_command({"lua-time-limit", value});
+  };
+  CHECK(record_after(says("10")) == 2500);
+  CHECK(record_after("-BUSY Redis is busy\r\n") == 2500);
+  for (const std::string& reply :
+       {says("0"), says("5000"), says("4294970296"), says("-1"), std::string("-NOPERM\r\n")}) {
+    CHECK(record_after(says("3000")) == 3000);
+    CHECK(record_after(reply) == 0);
+  }
+  for (int value = 3000; value < 3010; ++value) record_after(says(std::to_string(value)));
+  CHECK(record_after(says("2500")) == 0);
+  server.now += std::chrono::minutes(1);
+  CHECK(record_after(says("2500")) == 2500);
+}
+
 TEST_CASE("a log counts after its first rewrite, and as synced only while its writes succeed") {
   WatchedServer server;
   CHECK(server.look("no") == Persistence::kNone);
