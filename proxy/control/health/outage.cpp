@@ -14,6 +14,10 @@ void Outage::on_progress(base::Instant now) {
   if (!is_overdue_) since_ = now;
 }
 
+void Outage::on_own_pause(base::Duration pause, base::Instant began, base::Instant now) {
+  since_ = std::min((since_ == base::kNever ? began : since_) + pause, now);
+}
+
 bool Outage::on_symptom(Symptom symptom, base::Instant began, base::Instant now,
                         OutageLimits limits) {
   if (since_ == base::kNever) since_ = began;

@@ -40,6 +40,9 @@ class Outage {
   void on_broken_link() { ++failures_; }
   /// Restarts the silence timer after a handshake reply, unless busy_timeout has already passed.
   void on_progress(base::Instant now);
+  /// Leaves out a time in which this process did not run, during the probe that `began`. An answer
+  /// may be waiting unread.
+  void on_own_pause(base::Duration pause, base::Instant began, base::Instant now);
   /// Returns true if the probe that ran from `began` to `now` counts as a failure.
   bool on_symptom(Symptom symptom, base::Instant began, base::Instant now, OutageLimits limits);
 

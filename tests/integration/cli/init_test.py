@@ -54,6 +54,14 @@ class Init(ShardsTest):
         self.assertEqual([info(one)["role"] for one in (full, empty)], ["master"] * 2)
         self.assertEqual(ask(empty, "DBSIZE"), 0)
 
+    def test_a_lower_busy_threshold_is_advised_until_the_servers_have_it(self):
+        servers = [self.shard_server() for _ in range(2)]
+        for folder, is_advised in ("before", True), ("after", False):
+            done = self.init(*servers, "--dir", folder)
+            self.assertEqual("busy-reply-threshold" in self.ok(done) + done.stderr, is_advised)
+            for server in servers:
+                ask(server, "CONFIG", "SET", "busy-reply-threshold", 2500)
+
     def test_no_proposal_hides_or_overwrites_keys(self):
         one, other, empty = self.full(), self.full(), self.shard_server()
         self.assert_refused("both have keys", one, other)

@@ -197,6 +197,9 @@ void Prober::begin_round(Probe& probe) {
 }
 
 void Prober::on_round_expired(Probe& probe) {
+  const base::Instant now = common::monotonic_now();
+  const base::Duration delay = now - (probe.began + probe.target.timeout);
+  if (delay > probe.target.timeout) probe.outage.on_own_pause(delay, probe.began, now);
   if (probe.stream == nullptr ? !probe.is_accepting : probe.tcp_check == Probe::TcpCheck::kTried) {
     return miss(probe, Symptom::kUnreachable,
                 probe.lacks_dns ? base::error_of(base::ErrorKind::kDnsTimedOut)
