@@ -6,7 +6,8 @@ name: quorate
 x-redis: &redis
   image: &redis-image ${REDIS_IMAGE:-docker.io/library/redis:7.4}
   user: "999:999"
-  command: [redis-server, /secrets/redis.conf, --dir, /data, --appendonly, "yes", --repl-diskless-sync-delay, "0"]
+  command: [redis-server, /secrets/redis.conf, --dir, /data, --appendonly, "yes", --repl-diskless-sync-delay, "0",
+            --lua-time-limit, "2500"]  # busy-reply-threshold, by the name that Redis 6.2 knows, too
   read_only: true
   restart: unless-stopped
   stop_grace_period: 1m

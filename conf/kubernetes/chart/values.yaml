@@ -131,6 +131,7 @@ securityContext:
 service:
   type: ClusterIP
   port: 0  # 0 = 6379 for Redis, and 11211 for memcached
+  sentinel: false  # port 26379 answers as a Sentinel, for clients inside Kubernetes
   annotations: {}
 
 podDisruptionBudget:

@@ -22,7 +22,7 @@ VARIANTS = [
     "shards=1,consistency=none,auth.enabled=false,servers.persistence.enabled=false,networkPolicy.enabled=false",
     "consistency=async,replicasPerShard=2,proxies.count=5,pool.rule[0].prefix=a:,pool.rule[0].consistency=all",
     "consistency=quorum,quorumServers=5,pool.sweep_rate=5000000,auth.existingSecret=a,auth.existingClusterSecret=b",
-    "consistency=byzantine,tls.enabled=true,tls.certManager.issuerRef.name=company",
+    "consistency=byzantine,tls.enabled=true,tls.certManager.issuerRef.name=company,service.sentinel=true",
     "protocol=memcached,auth.enabled=true,tls.enabled=true,upgrade.allowKeyLoss=true",
     "existingServers.backends[0]={a:6379,b:6379},existingServers.passwordSecret=a,existingServers.caSecret=b",
     f"{SCHEDULING.format('proxies')},{SCHEDULING.format('servers')},imagePullSecrets[0].name=registry,"
@@ -49,6 +49,7 @@ class Manifests(ChartTest):
             "proxies.count=2": "count",
             "pool.discovery=sentinel": "discovery",
             "protocol=memcached,consistency=all": "none or async",
+            "protocol=memcached,service.sentinel=true": "needs protocol=redis",
             "existingServers.backends={a:1,b:1}": "a list for each shard",
         }.items():
             self.assertRegex(self.helm("template", CHART, "--set", values).stderr, f"(?s)Error.*{word}")

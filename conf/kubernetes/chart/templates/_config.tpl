@@ -101,6 +101,10 @@ ca = "/run/secrets/quorate/server-ca.crt"
 {{- $pool := dict "protocol" .Values.protocol "consistency" $mode }}
 {{- $listen := printf "%s:%s" (eq $role "proxy" | ternary "0.0.0.0" "127.0.0.1") (eq $role "proxy" | ternary (include "quorate.port" .) "6380") }}
 {{- $_ := set $pool "listen" (and .Values.tls.enabled (eq $role "proxy") | ternary (list (dict "address" $listen "tls" "release")) $listen) }}
+{{- if and .Values.service.sentinel (eq $role "proxy") }}
+{{- if not $isRedis }}{{ fail "service.sentinel needs protocol=redis" }}{{ end }}
+{{- $_ = set $pool "sentinel_listen" (.Values.tls.enabled | ternary (list (dict "address" "0.0.0.0:26379" "tls" "release")) "0.0.0.0:26379") }}
+{{- end }}
 {{- $login := dict }}
 {{- if or $existing.passwordSecret (and $isRedis (not $existing.backends)) }}
 {{- $_ = set $login "password" "${file:/run/secrets/quorate/server-password}" }}

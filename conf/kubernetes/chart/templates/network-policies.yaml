@@ -10,7 +10,7 @@ spec:
       {{- include "quorate.selector" (list . "proxy") | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: {{ include "quorate.port" . }}}]
+    - ports: [{port: {{ include "quorate.port" . }}}{{ if .Values.service.sentinel }}, {port: 26379}{{ end }}]
       from:
         {{- prepend .Values.networkPolicy.clients $own | toYaml | nindent 8 }}
     - ports: [{port: 7400}]

@@ -37,6 +37,9 @@ spec:
     {{- $selector | nindent 4 }}
   ports:
     - {name: tcp-client, port: {{ include "quorate.servicePort" . }}, targetPort: client}
+    {{- if .Values.service.sentinel }}
+    - {name: tcp-sentinel, port: 26379}
+    {{- end }}
 ---
 # The members find each other by these names, also before they are ready.
 apiVersion: v1
