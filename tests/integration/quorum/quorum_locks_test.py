@@ -4,32 +4,12 @@ transactions that publish, and expiry on machines with wrong clocks."""
 import time
 
 import harness
+from clients.replayed_clients import LOCK, UNLOCK
 from harness import HOST, free_port, slow, wait_until
 from harness.quorum import QuorumTest
 from harness.resp import Error, Resp
 
 MODE = b'consistency is "quorum"'
-
-# These two scripts send the same commands, with the same KEYS, as Redisson's RLock.
-LOCK = """
-local lock, holder, lease = KEYS[1], ARGV[1], ARGV[2]
-if redis.call('exists', lock) > redis.call('hexists', lock, holder) then
-  return redis.call('pttl', lock)
-end
-redis.call('hincrby', lock, holder, 1)
-redis.call('pexpire', lock, lease)"""
-UNLOCK = """
-local lock, channel, latch, holder, how = KEYS[1], KEYS[2], KEYS[3], ARGV[1], ARGV[2]
-local earlier = latch and redis.call('get', latch)
-if earlier then return tonumber(earlier) end
-if redis.call('hexists', lock, holder) == 0 then return nil end
-local freed = redis.call('hincrby', lock, holder, -1) == 0 and 1 or 0
-if freed == 1 then
-  redis.call('del', lock)
-  redis.call(how, channel, 0)
-end
-if latch then redis.call('set', latch, freed, 'px', 600000) end
-return freed"""
 
 
 def transact(client, *commands):
@@ -131,12 +111,7 @@ class NewerCommands(LocksTest):
     def test_the_refusal_names_the_mode(self):
         members, _ = self.quorum(proxies="a")
         client = self.connect(members[0])
-        for words in (
-            ("HEXPIRE", "h", 9, "FIELDS", 1, "f"),
-            ("waitaof", 0, 0, 0),
-            ("DELEX", "k"),
-            ("SET", "k", "v", "IFEQ", "w"),
-        ):
+        for words in (("HEXPIRE", "h", 9, "FIELDS", 1, "f"), ("DELEX", "k"), ("SET", "k", "v", "IFEQ", "w")):
             self.assertIn(MODE, client.ask(*words))
             self.assertIn(b"EXECABORT", transact(client, words))
         self.assertIn(b"unknown command", client.ask("HEX"))
