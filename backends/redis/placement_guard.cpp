@@ -17,6 +17,16 @@ constexpr std::string_view kHiddenGlobals = " local _G,load,loadstring,getfenv,s
 /// Stands before and behind the guard of a library.
 constexpr std::string_view kGuardMark = "--[[quorate's guard]]";
 
+std::string ring_rules(const ring::PlacementSpec& placement) {
+  std::string text;
+  if (!placement.shards_all_keys()) {
+    text = "sharded={";
+    for (const std::string& prefix : placement.sharded_prefixes) text += lua_string(prefix) + ",";
+    text += "},";
+  }
+  return text + "tag=" + lua_string(placement.hash_tag) + ",";
+}
+
 /// Returns an expression for the guarded `redis`. `keys` is an expression, too.
 std::string guarded_redis(const PlacementRules& rules, const ScriptAnalysis& script,
                           std::string_view keys) {
@@ -26,7 +36,7 @@ std::string guarded_redis(const PlacementRules& rules, const ScriptAnalysis& scr
     text.append("[").append(lua_string(name)).append("]=" + std::to_string(count) + ",");
   }
   text.append("},{");
-  if (rules.hash_tag) text.append("tag=" + lua_string(*rules.hash_tag) + ",");
+  if (rules.placement != nullptr) text.append(ring_rules(*rules.placement));
   if (!rules.route.empty()) text.append(route_rules(rules.route));
   return text + "})";
 }
@@ -40,18 +50,19 @@ std::string placement_guard(const PlacementRules& rules, const ScriptAnalysis& s
          " local server=redis" + std::string(kHiddenGlobals);
 }
 
-bool has_guard_with_tag(std::string_view script) {
+bool has_guard_for(const ring::PlacementSpec& placement, std::string_view script) {
   const size_t guard = script.find(kPlacementCode);
-  return guard != std::string_view::npos && script.find("},{tag=", guard) != std::string_view::npos;
+  return guard != std::string_view::npos &&
+         script.find("},{" + ring_rules(placement), guard) != std::string_view::npos;
 }
 
-std::string guarded_library(std::string_view hash_tag, std::string_view code) {
+std::string guarded_library(const ring::PlacementSpec& placement, std::string_view code) {
   std::string plain = unguarded_library(code);
   const ScriptAnalysis analysis = analyze_script(plain);
   if (analysis.uses_only_keys || base::lower(code.substr(0, 5)) != "#!lua") return plain;
   std::string guard(kGuardMark);
   guard.append("local quorate_loading,quorate_guard=redis,function(keys) return ")
-      .append(guarded_redis({.hash_tag = std::string(hash_tag)}, analysis, "keys"))
+      .append(guarded_redis({.placement = &placement}, analysis, "keys"))
       .append(" end ");
   return guarded_script(guard.append(kLibraryCode).append(kHiddenGlobals).append(kGuardMark),
                         plain);

@@ -151,6 +151,7 @@ class FieldReader {
   void read(std::string& text) { text = bytes(); }
   template <class Value>
   void read(std::vector<Value>& values) {
+    values.clear();  // a member's default may have entries
     list(values, 1);
   }
   template <class Value>

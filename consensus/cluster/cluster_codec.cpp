@@ -64,6 +64,7 @@ struct Format {
   }
   static void fields(auto& io, Is<ring::PlacementSpec> auto& m) {
     io(m.hash, m.distribution, m.hash_tag, m.points);
+    if (io.version() >= 4) io(m.sharded_prefixes, m.default_shard);
   }
   static void fields(auto& io, Is<DetectionSpec> auto& m) {
     io(m.interval_ms, m.deadline_ms, m.count, m.readmit_count, m.backoff_ms, m.backoff_max_ms,

@@ -53,6 +53,7 @@
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     min_copies of PoolSpec and Shard, Shard::eligible, Pool::predates_min_copies
 //                     AddBackend::replaces, Backend::replaces
+//                     PlacementSpec::sharded_prefixes and default_shard
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)
 //
 // Every proxy knows kOldestSupportedVersion. A map may still have an older version: a new cluster

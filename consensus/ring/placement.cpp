@@ -113,11 +113,48 @@ std::optional<Distribution> distribution_named(std::string_view name) {
   return std::nullopt;
 }
 
+bool PlacementSpec::is_sharded(std::string_view key) const {
+  const auto covers = [key](std::string_view prefix) { return key.starts_with(prefix); };
+  return std::ranges::any_of(sharded_prefixes, covers) || covers(kAlwaysShardedPrefix);
+}
+
+bool PlacementSpec::may_shard(std::string_view prefix) const {
+  return std::ranges::any_of(sharded_prefixes, [prefix](std::string_view listed) {
+    return prefix.starts_with(listed) || listed.starts_with(prefix);
+  });
+}
+
+std::string PlacementSpec::sample_key(size_t number) const {
+  std::string key;
+  if (!sharded_prefixes.empty()) key = sharded_prefixes[number % sharded_prefixes.size()];
+  return key.append("key:").append(std::to_string(number));
+}
+
+std::vector<std::string> shortest_prefixes(std::vector<std::string> prefixes) {
+  std::ranges::sort(prefixes);
+  std::vector<std::string> kept;
+  for (std::string& prefix : prefixes) {
+    if (kept.empty() || !prefix.starts_with(kept.back())) kept.push_back(std::move(prefix));
+  }
+  return kept;
+}
+
+std::optional<uint32_t> default_node_of(const PlacementSpec& spec, NodeSpan nodes) {
+  if (spec.shards_all_keys()) return std::nullopt;
+  std::optional<uint32_t> smallest;
+  for (const uint32_t node : on_ring(nodes)) {
+    if (nodes[node].name == spec.default_shard) return node;
+    if (!smallest || nodes[node].name < nodes[*smallest].name) smallest = node;
+  }
+  return smallest;
+}
+
 std::optional<std::string> problem_with(const PlacementSpec& spec, NodeSpan nodes) {
   if (!spec.hash_tag.empty() && spec.hash_tag.size() != 2) {
     return "a hash tag must be two characters, or empty";
   }
   const bool ring = spec.distribution == Distribution::kRing;
+  if (!ring && !spec.shards_all_keys()) return R"(sharded_prefixes needs distribution "ring")";
   if (ring && (spec.points < 1 || spec.points > kMaxPointsPerWeight)) {
     return "the number of points is not in 1.." + std::to_string(kMaxPointsPerWeight);
   }
@@ -153,6 +190,7 @@ Placement Placement::build(const PlacementSpec& spec, NodeSpan nodes) {
   ASSERT(!problem_with(spec, nodes).has_value());
   Placement placement;
   placement.spec_ = spec;
+  placement.default_node_ = default_node_of(spec, nodes);
   placement.position_shift_ = std::countr_zero(position_of(spec.hash, 1));
   placement.zones_ = number_zones(nodes);
 
@@ -192,6 +230,8 @@ inline std::string_view Placement::part_to_hash(std::string_view key) const {
 }
 
 bool Placement::keeps_with(std::string_view prefix, std::string_view key) const {
+  if (!spec_.is_sharded(key)) return !spec_.may_shard(prefix);
+  if (!spec_.is_sharded(prefix)) return false;
   const std::string_view tag = part_to_hash(prefix);
   return spec_.distribution != Distribution::kRandom && tag.size() < prefix.size() &&
          tag == part_to_hash(key);
@@ -201,7 +241,13 @@ uint64_t Placement::position(std::string_view key) const {
   return key_hash(key) << position_shift_;
 }
 
+[[gnu::noinline]] uint32_t Placement::owner_by_prefix(std::string_view key) const {
+  return spec_.is_sharded(key) ? ring_.owner(position(key)) : *default_node_;
+}
+
 uint32_t Placement::owner(std::string_view key, base::Random& random) const {
+  if (default_node_) [[unlikely]]
+    return owner_by_prefix(key);
   if (!ring_.empty()) [[likely]]
     return ring_.owner(key_hash(key) << position_shift_);
   ASSERT(!slots_.empty());
@@ -212,6 +258,7 @@ uint32_t Placement::owner(std::string_view key, base::Random& random) const {
 }
 
 Explanation Placement::explain(std::string_view key) const {
+  if (!spec_.is_sharded(key)) return {.hashed = {}, .token = {}, .node = default_node_};
   Explanation told{.hashed = part_to_hash(key), .hash = key_hash(key), .token = {}, .node = {}};
   if (!ring_.empty()) {
     const size_t point = ring_.successor(told.hash << position_shift_);

@@ -48,9 +48,11 @@ struct RingReply {
   std::vector<RingNodeReply> nodes{};
   std::optional<uint64_t> replicas{};
   std::optional<std::vector<SlotRunReply>> slots{};
+  std::optional<ShardingReply> sharding{};
 
   JSON_FIELDS(name, epoch, hash, distribution, hash_tag, points, omit_empty(prefixes),
-              named("members", nodes), omit_empty(replicas), omit_empty(slots))
+              named("members", nodes), omit_empty(replicas), omit_empty(slots),
+              omit_empty(sharding))
 };
 
 struct RingsReply {

@@ -191,6 +191,15 @@ struct PrefixReply {
   JSON_FIELDS(prefix, omit_empty(pool), omit_empty(consistency))
 };
 
+/// Only for a pool that does not shard all keys.
+struct ShardingReply {
+  std::vector<std::string> sharded_prefixes{};
+  std::string default_shard{};
+  std::string address{};  ///< of the server that has its keys now; only in the status
+
+  JSON_FIELDS(sharded_prefixes, default_shard, omit_empty(address))
+};
+
 /// The settings that `quorate pool set` changes.
 struct PoolSettingsReply {
   common::OpenEnum<cluster::Consistency> consistency = cluster::Consistency::kNone;
@@ -315,6 +324,7 @@ struct PoolReply {
   uint64_t ring_changes = 0;         ///< see cluster::Pool
   std::string power_failure{};       ///< a sentence: what one would cost
   std::vector<std::string> notes{};  ///< about settings that protect less than they seem to
+  std::optional<ShardingReply> sharding{};
 
   JSON_FIELDS(name, protocol, epoch, omit_empty(ring_changes), healthy, omit_empty(listen),
               omit_empty(listen_tls), clients, timeouts, omit_empty(reads), omit_empty(discovery),
@@ -322,7 +332,7 @@ struct PoolReply {
               only_if(settings.are_agreed(), settings), omit_empty(replication), omit_empty(shards),
               omit_empty(none_waits_for), omit_empty(failovers), only_if(!shards.empty(), warnings),
               omit_empty(migration), omit_empty(last_migration), omit_empty(save),
-              omit_empty(power_failure), omit_empty(notes), backends)
+              omit_empty(power_failure), omit_empty(notes), omit_empty(sharding), backends)
 };
 
 /// The members are those of member::MemberStatus, and of the map.

@@ -52,6 +52,10 @@ PoolRing ring_of(const admin::RingReply& pool) {
   ring.name = pool.name;
   ring.epoch = pool.epoch;
   ring.spec.hash_tag = pool.hash_tag;
+  if (pool.sharding) {
+    ring.spec.sharded_prefixes = pool.sharding->sharded_prefixes;
+    ring.spec.default_shard = pool.sharding->default_shard;
+  }
   ring.spec.points = static_cast<uint32_t>(pool.points);
   ring.spec.hash = ring::hash_named(pool.hash).value_or(ring.spec.hash);
   ring.spec.distribution =

@@ -12,6 +12,7 @@
 
 #include "proxy/cli/table.h"
 #include "proxy/common/json_fields.h"
+#include "proxy/config/text_of.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
@@ -20,7 +21,14 @@ namespace {
 
 constexpr size_t kSampledKeys = 100'000;
 
-std::string sampled_key(size_t number) { return fmt::format("key:{}", number); }
+/// The shares leave out the keys that are not sharded, because only the servers can count them.
+void note_default_shard(const PoolRing& ring, std::string_view when, std::ostream& err) {
+  const auto node = ring.placement.default_node();
+  if (!node) return;
+  err << fmt::format("pool {}{}: only the keys under {} are sharded; {} has all others\n",
+                     ring.name, when, config::text_of(ring.spec.sharded_prefixes),
+                     ring.servers[*node].place);
+}
 
 std::string percent(size_t part, size_t whole) {
   return fmt::format("{:.2f}", 100.0 * static_cast<double>(part) / static_cast<double>(whole));
@@ -108,6 +116,10 @@ void add_location(const std::string& asked, const PoolRing& ring, const std::str
                   .token = how.token ? fmt::format("{:x}", *how.token) : "-",
                   .epoch = ring.epoch,
                   .by_rule_of = is_own ? "" : asked};
+  if (!ring.spec.is_sharded(key)) {
+    row.hashed = row.hash = "-";
+    row.token = "default";
+  }
   if (!ring.slots.empty()) {
     row.slot = ring.slot_of(key);
     row.token = fmt::format("slot {}", *row.slot);
@@ -166,9 +178,10 @@ int run_ring_show(const RingOptions& options, std::ostream& out, std::ostream& e
                "ADDRESS"});
   std::vector<NodeShare> rows;
   for (const PoolRing& ring : rings.value()) {
+    note_default_shard(ring, "", err);
     std::vector<size_t> keys(ring.nodes.size(), 0);
     for (size_t i = 0; i < kSampledKeys; ++i) {
-      for (const uint32_t holder : ring.holders(sampled_key(i))) ++keys[holder];
+      for (const uint32_t holder : ring.holders(ring.spec.sample_key(i))) ++keys[holder];
     }
     for (size_t i = 0; i < ring.nodes.size(); ++i) {
       const auto& node = ring.nodes[i];
@@ -211,9 +224,11 @@ int run_ring_diff(const RingOptions& options, std::ostream& out, std::ostream& e
       add(ring.name, "-", "new", kSampledKeys);
       continue;
     }
+    note_default_shard(*old, ", before", err);
+    note_default_shard(ring, ", after", err);
     std::map<std::pair<std::string, std::string>, size_t> moved;
     for (size_t i = 0; i < kSampledKeys; ++i) {
-      const std::string key = sampled_key(i);
+      const std::string key = ring.spec.sample_key(i);
       const auto before_it = holder_names(*old, key);
       const auto now = holder_names(ring, key);
       if (before_it == now) continue;

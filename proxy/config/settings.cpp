@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "consensus/base/text.h"
+#include "consensus/cluster/shard_name.h"
 #include "consensus/ring/ring_name.h"
 #include "proxy/config/policies.h"
 
@@ -99,6 +100,27 @@ std::vector<ring::RingNode> PoolSettings::ring_nodes() const {
         {.name = one.shard_name(), .weight = one.weight, .on_ring = !one.spare, .zone = one.zone});
   }
   return nodes;
+}
+
+const BackendSettings* PoolSettings::default_backend() const {
+  const BackendSettings* found = nullptr;
+  for (const BackendSettings& one : backends) {
+    if (one.spare) continue;
+    if (default_shard.empty() || default_shard == one.shard_name()) return &one;
+    if (default_shard == one.name || default_shard == one.address.text() ||
+        default_shard == cluster::shown_shard_name(one.shard_name())) {
+      found = &one;
+    }
+  }
+  return found;
+}
+
+ring::PlacementSpec PoolSettings::placement_spec() const {
+  ring::PlacementSpec spec{hash, distribution, hash_tag, points,
+                           ring::shortest_prefixes(sharded_prefixes)};
+  const BackendSettings* backend = spec.shards_all_keys() ? nullptr : default_backend();
+  if (backend != nullptr) spec.default_shard = backend->shard_name();
+  return spec;
 }
 
 PoolSettings default_pool(Protocol protocol, Distribution distribution) {

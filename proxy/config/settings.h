@@ -154,6 +154,9 @@ struct PoolSettings {
   Distribution distribution = Distribution::kRing;
   uint32_t points = 160;
   std::string hash_tag = "{}";  ///< empty, or the opening and the closing character
+  std::vector<std::string> sharded_prefixes = std::vector<std::string>(1);
+  std::string
+      default_shard{};  ///< the name of a shard, or the name or address of one of its servers
 
   Discovery discovery = Discovery::kNone;  ///< this block is for redis pools only
   Duration discovery_interval = 1s;
@@ -226,7 +229,10 @@ struct PoolSettings {
   std::vector<codec::Key> available_keys() const;
   /// Returns the id of `mac_key`, or 0.
   cluster::KeyId mac_key_id() const;
-  ring::PlacementSpec placement_spec() const { return {hash, distribution, hash_tag, points}; }
+  /// Returns the backend that `default_shard` names, or else the first one. Returns no spare, and
+  /// nullptr for an unknown name.
+  const BackendSettings* default_backend() const;
+  ring::PlacementSpec placement_spec() const;
 };
 
 struct LogSettings {

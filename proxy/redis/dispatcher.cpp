@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "backends/redis/module_commands.h"
 #include "backends/redis/newer_forms.h"
 #include "backends/redis/quorum/command_class.h"
 #include "backends/redis/server_release.h"
@@ -219,6 +220,10 @@ DispatchResult Dispatcher::dispatch_learned(Session& session, const wire::Comman
       return shared_.replies.refuse_and_abort(
           session, refusal_text(spec, QuorumClass::kUnsupported, pool.name).append(*why));
     }
+  }
+  if (pool.hides_sharding()) {
+    if (const auto refusal = refusal_of_module_command(pool.placement.spec(), &spec, arguments))
+      return shared_.replies.refuse_and_abort(session, *refusal);
   }
   return dispatch({session, spec, arguments, raw});
 }

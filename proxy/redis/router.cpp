@@ -40,6 +40,10 @@ DispatchResult Router::route(const Command& command) {
   const CommandSpec& spec = command.spec;
   PoolRuntime& pool = relay_.pools[session.pool];
   const wire::Route route = wire::route_of(spec, command.arguments);
+  if (spec.id == RedisCommand::kUnknown && route.to != RouteClass::kConnectionBound &&
+      route.to != RouteClass::kAdminDenied && needs_default_shard(*pool.plan, command)) {
+    return shared_.forwarder.send(command, first_backend(relay_, pool));
+  }
   switch (route.to) {
     case RouteClass::kByKey: return data_.keyed.send(command);
     case RouteClass::kByChannel: return connection_.pubsub.publish(command);

@@ -4,8 +4,9 @@
 --   keys          the declared keys
 --   counts        ScriptAnalysis::key_counts. The server tells the keys of other commands
 --   rules.tag     the pool's hash_tag; nil if the pool has one backend
+--   rules.sharded the pool's sharded_prefixes; nil if all keys are sharded
 --   rules.route   {prefix, is in this pool} for each prefix rule, the longest first; or nil
-local find, sub, tag, route = string.find, string.sub, rules.tag, rules.route
+local find, sub, tag, route, sharded = string.find, string.sub, rules.tag, rules.route, rules.sharded
 local declared, parts = {}
 for i = 1, #keys do declared[keys[i]] = true end
 
@@ -13,6 +14,20 @@ local function tag_of(key)
   local open = tag ~= '' and find(key, sub(tag, 1, 1), 1, true)
   local close = open and find(key, sub(tag, 2), open + 1, true)
   return close and close > open + 1 and sub(key, open + 1, close - 1)
+end
+
+-- With `is_prefix`: whether any key that begins with `key` is sharded.
+local function is_sharded(key, is_prefix)
+  for i = 1, sharded and #sharded or 0 do
+    local prefix = sharded[i]
+    if sub(key, 1, #prefix) == prefix or is_prefix and sub(prefix, 1, #key) == key then return true end
+  end
+  return not sharded
+end
+
+local on_default = sharded and #keys == 0
+for i = 1, sharded and #keys or 0 do
+  if not is_sharded(keys[i]) then on_default = true break end
 end
 
 -- With `is_prefix`, the answer holds for all keys that begin with `key`.
@@ -29,12 +44,13 @@ local function is_local(key, is_prefix)
     if is_prefix and not is_here and sub(prefix, 1, #key) == key then return false end
   end
   if not tag then return true end
+  if sharded and not is_sharded(key) then return on_default and not (is_prefix and is_sharded(key, true)) end
   local part = tag_of(key) or not is_prefix and key
   parts = parts or {}
   if parts[part] == nil then
     parts[part] = false
     for one in pairs(declared) do
-      if (tag_of(one) or one) == part then parts[part] = true break end
+      if (tag_of(one) or one) == part and is_sharded(one) then parts[part] = true break end
     end
   end
   return parts[part]
@@ -43,7 +59,7 @@ end
 local function are_others_local(words)
   local name = string.lower(tostring(words[1]))
   if find(' dbsize randomkey flushdb flushall swapdb ', ' ' .. name .. ' ', 1, true) then
-    return not tag
+    return not tag or not is_sharded('', true)
   end
   local pattern = name == 'keys' and tostring(words[2]) or name == 'scan' and '*'
   local sorts = name == 'sort' or name == 'sort_ro'
@@ -60,6 +76,11 @@ local function are_others_local(words)
   if text and not (find(text, 'no key arg') or find(text, 'Invalid') or find(text, 'number of arg') or
                    find(text, 'must be strings')) then
     error('quorate needs COMMAND GETKEYS for this script: ' .. text, 0)
+  end
+  -- A command of a module may use keys that it does not name (module_commands.h).
+  if tag and not on_default and find(name, '.', 1, true) and
+     (#found == 0 and not find(text or '', 'Invalid') or find(name, '^ft%.') and not find(name, '^ft%.sug')) then
+    return false
   end
   for _, key in ipairs(found) do
     if not is_local(key) then return false end
@@ -80,6 +101,7 @@ local function are_local(...)
 end
 
 local problem = 'Script attempted to access a non local key in a cluster node: name the key in KEYS, or give it their hash tag'
+if sharded then problem = problem .. '; keys under sharded_prefixes are apart from all others' end
 return setmetatable({
   call = function(...)
     if not are_local(...) then error(problem, 0) end

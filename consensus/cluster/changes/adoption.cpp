@@ -115,6 +115,8 @@ std::optional<std::string> adopt_shards(ClusterMap& map, Pool& pool,
     renamed.try_emplace(shard.name, name);
   }
   if (renamed.empty()) return std::nullopt;
+  if (std::string& name = pool.spec.placement.default_shard; renamed.contains(name))
+    name = renamed.at(name);
   // The ring hashes the names of the shards, so the keys are found only under the old names.
   for (auto& [serial, backend] : map.backends) {
     const auto shard = renamed.find(shard_name_of(backend.spec));

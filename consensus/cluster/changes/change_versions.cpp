@@ -110,12 +110,16 @@ ClusterVersion version_needed(const OpenSession& change) {
   return change.zone.empty() ? kFirstClusterVersion : 3;
 }
 
+ClusterVersion version_needed(const ring::PlacementSpec& placement) {
+  return placement.shards_all_keys() && placement.default_shard.empty() ? kFirstClusterVersion : 4;
+}
+
 ClusterVersion version_needed(const DefinePool& change) {
   const PoolSpec& pool = change.spec;
   ClusterVersion needed =
       std::max({version_needed(pool.protocol), version_needed(pool.consistency),
                 version_needed(pool.on_eject), version_needed(pool.placement.hash),
-                version_needed(pool.placement.distribution)});
+                version_needed(pool.placement.distribution), version_needed(pool.placement)});
   if (pool.is_becoming_none || !pool.policies.has_same_exceptions({}))
     needed = std::max<ClusterVersion>(needed, 4);
   if (pool.bounded_loss || !pool.prefixes.empty() || pool.policies != KeyPolicies{} ||
@@ -144,7 +148,9 @@ ClusterVersion version_needed(const SetShard& change) {
 }
 
 ClusterVersion version_needed(const BeginMigration& change) {
-  return change.skips_saves || change.is_forced ? 4 : 3;
+  if (change.skips_saves || change.is_forced) return 4;
+  return std::max<ClusterVersion>(
+      {3, version_needed(change.from.placement), version_needed(change.ring.placement)});
 }
 ClusterVersion version_needed(const SetMigrationState& change) {
   return change.lost_nodes.empty() ? 3 : 4;

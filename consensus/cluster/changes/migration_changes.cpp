@@ -285,6 +285,11 @@ Verdict check(const ClusterMap& map, const BeginMigration& change) {
   }
   if (Verdict refusal = check_none_joins(map, pool)) return refusal;
   if (change.from.nodes.empty()) return refuse(RefusalKind::kInvalid, "no backend is on the ring");
+  if (const ring::PlacementSpec& next = change.ring.placement;
+      !next.shards_all_keys() &&
+      std::ranges::count(change.ring.nodes, next.default_shard, &MigrationNode::name) == 0) {
+    return refuse(RefusalKind::kInvalid, "the default shard is not on the ring");
+  }
   for (const MigrationNode& node : change.ring.nodes) {
     if (node.holder == node.name) continue;
     if (server_of_node(map, pool, node.holder) != nullptr ||

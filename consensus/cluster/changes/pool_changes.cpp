@@ -111,8 +111,25 @@ bool moves_keys(const PoolView& before, const PoolView& after, bool for_good = f
     }
     return ring;
   };
-  return !before.nodes.empty() &&
-         (before.spec != after.spec || nodes_of(before) != nodes_of(after));
+  ring::PlacementSpec spec = after.spec;
+  if (after.nodes.size() == 1) {
+    spec.sharded_prefixes = before.spec.sharded_prefixes;
+    spec.default_shard = before.spec.default_shard;
+  }
+  return !before.nodes.empty() && (before.spec != spec || nodes_of(before) != nodes_of(after));
+}
+
+/// Records the successor of a default shard that has left the pool, so that no new node takes its
+/// keys.
+void settle_default_shard(const ClusterMap& map, Pool& pool) {
+  ring::PlacementSpec& spec = pool.spec.placement;
+  if (spec.shards_all_keys()) return;
+  std::vector<ring::RingNode> nodes;
+  for (const BackendView& one : view_of(map, pool).nodes) {
+    if (one.node.name == spec.default_shard) return;
+    nodes.push_back(one.node);
+  }
+  if (const auto node = ring::default_node_of(spec, nodes)) spec.default_shard = nodes[*node].name;
 }
 
 }  // namespace
@@ -139,6 +156,7 @@ uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before)
   settle_consistency(map, pool);
   settle_copies(map, pool);
   assign_spares(map, serial);
+  settle_default_shard(map, pool);
   const PoolView after = view_of(map, pool);
   if (after == before || mutated(Mutation::kForgetEpoch)) return pool.epoch;
   if (moves_keys(before, after)) raise_fences(pool);

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "consensus/base/text.h"
+#include "consensus/cluster/canary_keys.h"
 #include "consensus/cluster/changes/change_steps.h"
 #include "consensus/cluster/changes/prefix_lists.h"
 
@@ -110,6 +111,24 @@ std::optional<std::string> prefixes_problem(const PoolSpec& pool) {
   return std::nullopt;
 }
 
+static_assert(kCanaryPrefix == ring::kAlwaysShardedPrefix);
+
+std::optional<std::string> sharded_prefixes_problem(const ring::PlacementSpec& placement) {
+  const std::vector<std::string>& prefixes = placement.sharded_prefixes;
+  if (prefixes.size() > kMaxListedPrefixes)
+    return "sharded_prefixes can have at most " + std::to_string(kMaxListedPrefixes) + " entries";
+  if (prefixes != ring::shortest_prefixes(prefixes) || !fits(placement.default_shard))
+    return "sharded_prefixes or default_shard is not valid";
+  if (placement.shards_all_keys()) {
+    if (!placement.default_shard.empty()) return "default_shard needs sharded_prefixes";
+    return std::nullopt;
+  }
+  for (const std::string& prefix : prefixes) {
+    if (auto problem = prefix_problem(prefix)) return "a prefix " + *problem;
+  }
+  return std::nullopt;
+}
+
 bool is_sane(const BackendSpec& spec) {
   return is_name(spec.name) && is_name(spec.address) && fits(spec.zone) && fits(spec.shard) &&
          fits(spec.replicate_from);
@@ -124,6 +143,7 @@ std::optional<std::string> problem_with(const ring::PlacementSpec& placement,
     if (!is_sane(spec)) return "a backend needs a name and an address of at most 255 bytes";
     nodes.push_back({.name = spec.name, .weight = spec.weight, .zone = spec.zone});
   }
+  if (auto problem = sharded_prefixes_problem(placement)) return problem;
   return ring::problem_with(placement, nodes);
 }
 
@@ -143,6 +163,10 @@ std::optional<std::string> problem_with(const PoolSpec& spec) {
   }
   if (spec.has_redis_cluster_slots() && (!spec.is_quorum() || spec.placement.hash_tag != "{}")) {
     return R"(hash "redis-cluster" needs a quorum pool with the hash tag "{}")";
+  }
+  if (!spec.placement.shards_all_keys() &&
+      (spec.protocol != Protocol::kRedis || spec.is_quorum())) {
+    return R"(sharded_prefixes needs a Redis pool with consistency "none", "async" or "all")";
   }
   if (spec.min_up == 0 && spec.on_eject != OnEject::kKeep) {
     return "min_up = 0 needs on_eject = \"keep\"";

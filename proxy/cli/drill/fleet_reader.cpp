@@ -118,7 +118,7 @@ std::map<std::vector<uint32_t>, double> shares_of(const PoolRing& ring) {
   if (!ring.slots.empty() || ring.placement.empty()) return shares;
   base::Random random(1);
   for (size_t key = 0; key < kKeysPerShare; ++key) {
-    shares[{ring.placement.owner("key:" + std::to_string(key), random)}] += 1.0 / kKeysPerShare;
+    shares[{ring.placement.owner(ring.spec.sample_key(key), random)}] += 1.0 / kKeysPerShare;
   }
   return shares;
 }

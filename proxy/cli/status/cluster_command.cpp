@@ -18,6 +18,7 @@
 #include "proxy/cli/status/traffic_tables.h"
 #include "proxy/cli/status/value_tables.h"
 #include "proxy/cli/table.h"
+#include "proxy/config/text_of.h"
 #include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
 
@@ -101,6 +102,16 @@ void write_prefixes(const admin::StatusReply& status, OutputForm form, std::ostr
     }
   }
   if (form != OutputForm::kJson) table.write_section(out, form);
+}
+
+void write_default_shards(const admin::StatusReply& status, std::ostream& out) {
+  Table table({"POOL", "DEFAULT-SHARD", "ADDRESS", "SHARDED-PREFIXES"});
+  for (const admin::PoolReply& pool : status.pools) {
+    if (!pool.sharding) continue;
+    table.add({pool.name, pool.sharding->default_shard, pool.sharding->address,
+               config::text_of(pool.sharding->sharded_prefixes)});
+  }
+  table.write_section(out);
 }
 
 void write_warnings(const std::vector<std::string>& lines, std::ostream& err) {
@@ -239,6 +250,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   write_traffic(status.fleet, out);
   write_backend_table(status, out);
   write_shards(status, out);
+  write_default_shards(status, out);
   write_replication(status, out);
   write_power_failure_costs(status, out);
   write_listed_prefixes(status, out);

@@ -266,10 +266,41 @@ void check_leases_and_near_cache(const Settings& settings, const PoolSettings& p
   }
 }
 
+void check_sharded_prefixes(const Settings& settings, Scope scope, const PoolSettings& pool,
+                            const TableFindings& table) {
+  if (!table.are_valid({"protocol", "backends", "sharded_prefixes", "default_shard"})) return;
+  check_prefix_list("sharded_prefixes", pool.sharded_prefixes, pool, table);
+  const auto refuse = [&](const std::string& why) {
+    table.error("sharded_prefixes", "sharded_prefixes: " + why);
+  };
+  if (pool.placement_spec().shards_all_keys()) {
+    if (!pool.default_shard.empty())
+      table.warning("default_shard", "default_shard has no effect: all keys are sharded");
+  } else if (pool.is_quorum()) {
+    refuse(R"(needs consistency "none", "async" or "all")");
+  } else if (pool.distribution != Distribution::kRing) {
+    refuse(R"(needs distribution "ring")");
+  } else if (pool.discovery != Discovery::kNone) {
+    refuse("with discovery, the servers decide placement");
+  } else if (pool.resolve == Resolve::kAll) {
+    refuse(R"(with resolve = "all", no server stays to be the default shard)");
+  } else if (!pool.default_shard.empty() && pool.default_backend() == nullptr) {
+    table.error(
+        "default_shard",
+        "default_shard: must be the name or the address of one of the backends, and no spare");
+  } else if (pool.default_shard.empty() && scope == Scope::kProxy && !settings.cluster.grouped() &&
+             pool.ring_nodes().size() > 1) {
+    table.warning("sharded_prefixes",
+                  "sharded_prefixes: the first backend has all other keys; set default_shard, so "
+                  "that the order of the backends does not matter");
+  }
+}
+
 }  // namespace
 
 void check_policies(const Settings& settings, Scope scope, const PoolSettings& pool,
                     const TableFindings& table) {
+  check_sharded_prefixes(settings, scope, pool, table);
   check_leases_and_near_cache(settings, pool, table);
   check_delete_replay(settings, pool, table);
   if (!table.are_valid({"protocol", "compress_prefixes", "encrypt_prefixes", "encrypt_keys"}))

@@ -71,7 +71,11 @@ class KeyPlace {
 
   void describe(WhereReply& reply) const {
     const ring::Explanation how = pool_.placement.explain(key_);
-    reply.hashed = how.hashed;
+    if (pool_.placement.spec().is_sharded(key_)) {
+      reply.hashed = how.hashed;
+    } else {
+      reply.remark = "The key is outside sharded_prefixes, so the default shard has it.";
+    }
     reply.epoch = pool_.epoch;
     if (pool_.replica_table != nullptr) return describe_slot(reply);
     if (!how.node) {

@@ -37,10 +37,12 @@ class PoolSteps {
     if (now_.current.is_quorum()) replace_quorum_servers();
     if (!now_.current.is_quorum()) replace_only_node();
     if (needs_first_replicas()) set_consistency();
+    if (needs_list_first()) set_placement();
     for_each_node(&PoolSteps::add_node);
     if (now_.current.replicas > now_.wanted.replicas) set_replicas();
     for_each_node(&PoolSteps::replace_backend);
     for_each_node(&PoolSteps::set_servers);
+    set_default_shard();
     for_each_node(&PoolSteps::remove_node);
     for_each_node(&PoolSteps::rename_node);
     for_each_node(&PoolSteps::set_weight);
@@ -198,9 +200,30 @@ class PoolSteps {
     for (const std::string& address : servers) simulator_.await(pool_.name, address);
   }
 
+  /// No step may spread keys that share a server both before and after `apply`. So a new list
+  /// precedes new nodes, and the old list stays until the pool has shrunk to one node.
+  bool needs_list_first() const {
+    const ring::PlacementSpec& wanted = now_.wanted.placement;
+    return !wanted.shards_all_keys() &&
+           wanted.sharded_prefixes != now_.current.placement.sharded_prefixes &&
+           std::ranges::count(pool_.ring_nodes(), true, &ring::RingNode::on_ring) > 1;
+  }
+
   void set_placement() {
     OperatorRequest request = request_for(AgreedSetting::Step::kRing, now_.wanted);
+    const cluster::Backend* server =
+        server_of_node(simulator_.map(), agreed(), now_.wanted.placement.default_shard);
+    if (server == nullptr || server->spec.spare) request.texts.erase("default_shard");
     if (request.sets(AgreedSetting::Step::kRing)) add(std::move(request));
+  }
+
+  /// A removal would choose a successor by itself, and the keys might move twice.
+  void set_default_shard() {
+    const ring::PlacementSpec& current = now_.current.placement;
+    if (current.shards_all_keys() || current.default_shard == now_.default_shard) return;
+    OperatorRequest request{.action = "pool set"};
+    request.texts["default_shard"] = now_.default_shard;
+    add(std::move(request));
   }
 
   void set_replicas() {

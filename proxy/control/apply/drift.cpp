@@ -85,6 +85,11 @@ std::set<std::string> secrets_of(const config::PoolSettings& pool) {
     if (pool.secrets.contains(config::stage_key(listed.feature) + "_prefixes"))
       secrets.insert(config::toml_string(listed.prefix));
   }
+  const ring::PlacementSpec placement = pool.placement_spec();
+  if (pool.secrets.contains("sharded_prefixes"))
+    secrets.insert(config::text_of(placement.sharded_prefixes));
+  if (pool.secrets.contains("default_shard") || secrets.contains(placement.default_shard))
+    secrets.insert(config::text_of(placement.default_shard));
   const cluster::KeyPolicies policies = pool.policies();
   for (const cluster::PrefixList& list : cluster::kPrefixLists) {
     if (!pool.secrets.contains(list.key)) continue;
@@ -137,6 +142,10 @@ class DifferenceList {
               "id " + to_string(wanted.mac_key_id));
     for (const AgreedSetting& setting : agreed_settings()) {
       if (!setting.differs(current, wanted)) continue;
+      // The default shard comes and goes with the list.
+      if (setting.key == "default_shard" &&
+          current.placement.shards_all_keys() != wanted.placement.shards_all_keys())
+        continue;
       add(setting.key,
           shown(setting.message_text(current)) + " -> " + shown(setting.message_text(wanted)));
     }
@@ -225,6 +234,34 @@ class DifferenceList {
   std::vector<Difference> found_;
 };
 
+/// Returns the name that the default shard has in the map, or will get there. Unless a node of the
+/// file is `named`, the present one stays. A pool that needs a new one prefers a node that has keys
+/// already.
+std::string wanted_default_shard(const PoolComparison& pool, const std::string& named) {
+  const auto rank = [&](const NodeMatch& node) {
+    if (!node.wanted || node.wanted->servers.front().spare) return 4;
+    if (node.wanted->name == named) return 0;
+    if (!node.current || node.current->servers.front().spare) return 3;
+    return node.current->name == pool.current.placement.default_shard ? 1 : 2;
+  };
+  const auto best = std::ranges::min_element(pool.nodes, {}, rank);
+  return best == pool.nodes.end() ? "" : (best->current ? best->current : best->wanted)->name;
+}
+
+/// A new cluster, and `quorate ring --config`, would take another default shard from such a file.
+std::optional<std::string> warning_for_default_shard(const config::Settings& file,
+                                                     const config::PoolSettings& pool,
+                                                     const cluster::ClusterMap& map,
+                                                     const cluster::Pool& agreed) {
+  if (agreed.spec.placement.shards_all_keys()) return std::nullopt;
+  const PoolComparison both = compare_pool(file, pool, map, agreed);
+  if (both.default_shard == wanted_default_shard(both, pool.placement_spec().default_shard))
+    return std::nullopt;
+  return "pool " + pool.name +
+         ": the default shard is not the first one of the file; add the default_shard that quorate "
+         "pool export shows";
+}
+
 /// Returns false while a member has not told the pools of its file.
 bool knows_all_files(const cluster::ClusterMap& map) {
   return std::ranges::all_of(map.members, [](const auto& entry) {
@@ -302,6 +339,12 @@ PoolComparison compare_pool(const config::Settings& file, const config::PoolSett
   std::ranges::move(from_dns, std::back_inserter(result.nodes));
   result.is_reordered =
       distribution == ring::Distribution::kModula && !std::ranges::is_sorted(order);
+  ring::PlacementSpec& placement = result.wanted.placement;
+  // Without a cluster, only the file outlasts a restart.
+  const bool file_decides =
+      !pool.default_shard.empty() || (map.members.empty() && !file.cluster.grouped());
+  result.default_shard = wanted_default_shard(result, file_decides ? placement.default_shard : "");
+  if (!placement.shards_all_keys()) placement.default_shard = result.default_shard;
   return result;
 }
 
@@ -350,6 +393,7 @@ std::vector<std::string> file_warnings(const config::Settings& settings,
   for (const config::PoolSettings& pool : settings.pools) {
     if (const cluster::Pool* agreed = map.find_pool(pool.name)) {
       auto why = refusal_for_hash(pool, agreed->spec);
+      if (!why) why = warning_for_default_shard(settings, pool, map, *agreed);
       if (agreed->release == cluster::ReleaseStage::kReleased) {
         why = "pool " + pool.name +
               " was released; delete it from the file when its clients have left";

@@ -42,6 +42,8 @@ struct PoolComparison {
   /// True if the order decides about keys, and adding and removing cannot give the file's order.
   bool is_reordered = false;
   std::set<std::string> secrets{};  ///< the values of the file that no difference may show
+  /// The node of the file for the keys that are not sharded, also if the file shards all keys.
+  std::string default_shard{};
 };
 
 /// Compares one of the pools of `file` with the pool of that name in `map`.

@@ -42,7 +42,7 @@ std::vector<std::string> sampled_owners(const Ownership& ownership) {
   if (placement.empty()) return {};
   std::vector<std::string> owners;
   for (size_t i = 0; i < kComparedKeys; ++i) {
-    const auto node = placement.explain(fmt::format("key:{}", i)).node;
+    const auto node = placement.explain(ownership.spec.sample_key(i)).node;
     if (!node) return {};
     owners.push_back(ownership.owners[*node]);
   }
@@ -54,7 +54,8 @@ double moved_share(const cluster::ClusterMap& before, const cluster::ClusterMap&
                    cluster::PoolSerial pool) {
   const Ownership former = ownership_of(before, pool);
   const Ownership next = ownership_of(after, pool);
-  if (former == next) return 0;
+  // Only the servers know how many keys each prefix has.
+  if (former == next || former.spec.sharded_prefixes != next.spec.sharded_prefixes) return 0;
   const auto was = sampled_owners(former);
   const auto is = sampled_owners(next);
   if (was.empty() || is.empty()) return was.size() == is.size() ? 0 : 1;
@@ -104,8 +105,9 @@ std::optional<std::string> describe_moved_keys(const cluster::ClusterMap& before
                                                cluster::PoolSerial pool) {
   const double share = moved_share(before, after, pool);
   if (share == 0) return std::nullopt;
-  return fmt::format("moves {:.1f} % of the keys of pool {}", share * 100,
-                     before.pools.at(pool).spec.name);
+  const cluster::PoolSpec& spec = before.pools.at(pool).spec;
+  return fmt::format("moves {:.1f} % of the {}keys of pool {}", share * 100,
+                     spec.placement.shards_all_keys() ? "" : "sharded ", spec.name);
 }
 
 std::optional<std::string> describe_copies(const cluster::ClusterMap& before,

@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "consensus/base/format.h"
+#include "consensus/cluster/shard_name.h"
+#include "proxy/config/text_of.h"
 #include "proxy/control/changes/planners.h"
 #include "proxy/control/migration/migration_report.h"
 #include "proxy/control/phrases.h"
@@ -71,6 +73,47 @@ void tell_what_stays(OperatorCommand& command, const OperatorRequest& request,
                                  ": a key that gets another server is missed there");
 }
 
+void tell_default_shard(OperatorCommand& command, const cluster::Pool& before,
+                        const cluster::Pool& after) {
+  const ring::PlacementSpec& was = before.spec.placement;
+  const ring::PlacementSpec& is = after.spec.placement;
+  if (is.shards_all_keys()) return;
+  const auto shown = [&](const std::string& node) {
+    return after.shards.empty() ? node : cluster::shown_shard_name(node);
+  };
+  std::string line = fmt::format("the default shard {} has all keys outside {}",
+                                 shown(is.default_shard), config::text_of(is.sharded_prefixes));
+  if (!was.shards_all_keys() && was.default_shard != is.default_shard)
+    line += ", in place of " + shown(was.default_shard);
+  command.consequences.push_back(std::move(line));
+}
+
+/// Says what stops working if keys that have shared one server are spread over several.
+void tell_newly_sharded(OperatorCommand& command, const cluster::BeginMigration& begin) {
+  const ring::PlacementSpec& next = begin.ring.placement;
+  const bool had_one_node = begin.from.nodes.size() == 1;
+  std::vector<std::string> prefixes = next.sharded_prefixes;
+  std::erase_if(prefixes, [&](const std::string& prefix) {
+    return !had_one_node && begin.from.placement.is_sharded(prefix);
+  });
+  if (begin.ring.nodes.size() == 1 || prefixes.empty()) return;
+  if (next.shards_all_keys()) {
+    command.consequences.push_back(fmt::format(
+        "the pool has had one server for all keys{}: afterwards, a transaction or a script whose "
+        "keys have no common hash tag can get -CROSSSLOT",
+        had_one_node ? "" : " that were not sharded"));
+  } else {
+    command.consequences.push_back(
+        "afterwards, a transaction or a script with a key under " + config::text_of(prefixes) +
+        " can get -CROSSSLOT, unless all its keys are sharded and have one hash tag");
+  }
+  command.consequences.push_back(fmt::format(
+      "from the cutover on, a script fails in its middle at a {}key that is not in its KEYS and "
+      "lacks their hash tag{}",
+      next.shards_all_keys() ? "" : "sharded ",
+      had_one_node ? "; functions are checked only after you load their libraries again" : ""));
+}
+
 /// `backend drain` and `backend ready` change the ring at once, also where other commands migrate.
 OrMessage<OperatorCommand> with_consent_to_hide(OperatorCommand command, OperatorRequest request,
                                                 const cluster::ClusterMap& map,
@@ -132,10 +175,18 @@ OrMessage<OperatorCommand> with_migration(OperatorCommand command, const Operato
   // Without any backend on a ring, there are no keys to copy, or there is no place for them.
   if (begin.ring == begin.from || begin.from.nodes.empty() || begin.ring.nodes.empty())
     return command;
+  tell_default_shard(command, *pool, next);
+  const bool changes_list =
+      begin.ring.placement.sharded_prefixes != begin.from.placement.sharded_prefixes;
+  if (changes_list && begin.ring.nodes.size() == 1 && begin.ring.nodes == begin.from.nodes)
+    return command;  // one node has all keys under any list
   std::optional<std::string> why = why_keys_stay(request, map, *pool);
   if (!why) why = cluster::why_no_migration(after, next);
   if (why) {
     tell_what_stays(command, request, *why);
+    if (changes_list)
+      command.consequences.emplace_back(
+          "load the libraries of functions again: their guards have the old list");
     // An operator who has upgraded only some proxies may expect a migration.
     cluster::ClusterMap upgraded = map;
     upgraded.cluster_version = cluster::kNewestClusterVersion;
@@ -164,14 +215,7 @@ OrMessage<OperatorCommand> with_migration(OperatorCommand command, const Operato
     command.consequences.emplace_back(
         "the keys migrate even to a server that persists less than their source");
   if (begin.skips_saves) command.consequences.emplace_back(kRiskWithoutSaves);
-  if (begin.from.nodes.size() == 1 && begin.ring.nodes.size() > 1) {
-    command.consequences.emplace_back(
-        "the pool has had one server for all keys: afterwards, a transaction or a script whose "
-        "keys have no common hash tag can get -CROSSSLOT");
-    command.consequences.emplace_back(
-        "from the cutover on, a script fails in its middle at a key that is not in its KEYS and "
-        "lacks their hash tag; functions are checked only after you load their libraries again");
-  }
+  tell_newly_sharded(command, begin);
   command.steps.emplace_back(cluster::Change(std::move(begin)));
   command.awaits = {};
   command.migrates = true;

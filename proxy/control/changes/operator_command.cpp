@@ -214,6 +214,8 @@ class Planner {
         std::ranges::find(definition.backends, old.spec.name, &cluster::BackendSpec::name);
     spec->address = address.text();
     if (!request_.new_name.empty()) spec->name = request_.new_name;
+    if (std::string& name = definition.spec.placement.default_shard; name == old.spec.name)
+      name = spec->name;
     command_.consequences.push_back("its name on the ring is " + spec->name +
                                     ": use this name in the configuration file, too");
     PlanError problem = add_step(definition);

@@ -1,11 +1,12 @@
 // Plans the commands that set what a file says about a ring or a server: `backend set`, and
-// `pool set` with a hash, a distribution, a hash tag or points. Pure.
+// `pool set` with a hash, a distribution, a hash tag, points or sharded prefixes. Pure.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <string>
 #include <utility>
 
+#include "consensus/cluster/shard_name.h"
 #include "proxy/config/address.h"
 #include "proxy/control/changes/planners.h"
 #include "proxy/control/plan/agreed_settings.h"
@@ -21,8 +22,13 @@ OrMessage<OperatorCommand> plan_definition(const OperatorRequest& request,
   OperatorCommand command{.dry_run = request.dry_run, .pool = definition.spec.name};
   if (auto problem = add_step(command, map, definition)) return base::Failure{std::move(*problem)};
   std::vector<std::string> values;
-  for (const auto& [key, text] : request.texts)
-    values.push_back(fmt::format("{} to \"{}\"", key, text));
+  for (const auto& [key, text] : request.texts) {
+    const AgreedSetting* setting = setting_of_text(key);
+    const bool is_list =
+        setting != nullptr && setting->members.type == AgreedSetting::Type::kPrefixes;
+    values.push_back(key + " to " +
+                     (is_list ? setting->message_text(definition.spec) : '"' + text + '"'));
+  }
   for (const AgreedSetting& setting : agreed_settings()) {
     const auto value = request.value_of(setting);
     if (value && setting.is_number() && setting.step == AgreedSetting::Step::kRing)
@@ -30,6 +36,22 @@ OrMessage<OperatorCommand> plan_definition(const OperatorRequest& request,
   }
   command.text = fmt::format("{}: set {}", subject, fmt::join(values, ", "));
   return command;
+}
+
+/// Returns the name on the ring for the name of a shard, or for the name or address of a server.
+/// An empty name stands for the oldest node.
+std::optional<std::string> node_named(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                                      const std::string& name) {
+  for (const cluster::BackendView& one : cluster::view_of(map, pool).nodes) {
+    const std::string& node = one.node.name;
+    if (name.empty() ? one.node.on_ring : name == node || name == cluster::shown_shard_name(node))
+      return node;
+  }
+  const auto backend = backend_named(map, pool.spec.name, name);
+  if (!backend.ok() || backend.value()->spec.spare ||
+      backend.value()->state == cluster::BackendState::kRemoved)
+    return std::nullopt;
+  return shard_name_of(backend.value()->spec);
 }
 
 }  // namespace
@@ -57,6 +79,15 @@ OrMessage<OperatorCommand> plan_placement(const OperatorRequest& request,
   for (const AgreedSetting& setting : agreed_settings()) {
     const auto value = request.value_of(setting);
     if (value && setting.is_number()) setting.members.set(definition.spec, *value);
+  }
+  if (ring::PlacementSpec& placement = definition.spec.placement; !placement.shards_all_keys()) {
+    const auto node = node_named(map, pool, placement.default_shard);
+    if (!node)
+      return base::Failure{
+          fmt::format("pool {} has no shard \"{}\"", pool.spec.name, placement.default_shard)};
+    placement.default_shard = *node;
+  } else if (!request.texts.contains("default_shard")) {
+    placement.default_shard.clear();
   }
   return plan_definition(request, map, definition, "pool " + definition.spec.name);
 }

@@ -41,7 +41,8 @@ const std::vector<double>& sampled_shares(const relay::PoolPlan& pool, SampledRi
   sampled = {pool.epoch, std::vector<double>(pool.nodes.size())};
   base::Random random(1);
   for (uint32_t i = 0; i < kSamples; ++i)
-    sampled.shares.at(pool.placement.owner("key:" + std::to_string(i), random)) += 1.0 / kSamples;
+    sampled.shares.at(pool.placement.owner(pool.placement.spec().sample_key(i), random)) +=
+        1.0 / kSamples;
   return sampled.shares;
 }
 
@@ -180,7 +181,10 @@ std::string PoolAssessment::keys_text(const std::set<size_t>& nodes) {
   const std::vector<double>& shares = sampled_shares(pool_, shares_[pool_.id]);
   double share = 0;
   for (const size_t node : nodes) share += shares[node];
-  return share_text(share);
+  const std::optional<uint32_t> default_node = pool_.placement.default_node();
+  if (!default_node) return share_text(share);
+  return share_text(share) + " under sharded_prefixes" +
+         (nodes.contains(*default_node) ? ", and all other keys" : "");
 }
 
 void PoolAssessment::assess_members() {

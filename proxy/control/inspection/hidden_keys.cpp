@@ -40,6 +40,18 @@ std::string shown_address_of(const KeySample& sample) {
   return sample.server.secrets.contains("address") ? "a server" : sample.server.address.text();
 }
 
+/// Returns true if one node has all sampled keys that are not sharded, and is not the default
+/// shard.
+bool has_other_default_shard(const ring::PlacementSpec& spec,
+                             const std::vector<KeySample>& samples) {
+  std::set<std::string> nodes;
+  for (const KeySample& sample : samples) {
+    const auto is_sharded = [&](const std::string& key) { return spec.is_sharded(key); };
+    if (!std::ranges::all_of(sample.keys, is_sharded)) nodes.insert(sample.server.shard_name());
+  }
+  return nodes.size() == 1 && !nodes.contains(spec.default_shard);
+}
+
 }  // namespace
 
 std::vector<KeySample> servers_to_sample(const config::Settings& settings,
@@ -90,9 +102,11 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_h
       } else if (owner && nodes[*owner].name != sample.server.shard_name()) {
         missed_at_empty += empty_nodes.count(nodes[*owner].name);
         cause =
-            "the ring looks for them at other servers. A primary and its replica are written "
-            "backends = [[A, B]], with consistency = \"all\" or \"async\"; a former proxy or "
-            "client needs the same hash, distribution and names";
+            !placement.spec().is_sharded(key)
+                ? "they are outside sharded_prefixes, and default_shard does not name this server"
+                : "the ring looks for them at other servers. A primary and its replica are written "
+                  "backends = [[A, B]], with consistency = \"all\" or \"async\"; a former proxy or "
+                  "client needs the same hash, distribution and names";
       } else if (sample.only_here.size() >= kKeysOfOwnShard && sample.only_here.contains(key)) {
         cause =
             "the primary of its shard lacks them. Servers with different keys are written "
@@ -120,7 +134,9 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_h
             true};
   }
   const bool is_first = !may_have_served || (!has_served && missed_at_empty >= kKeysOfUnusedServer);
-  verdict.refuses = max_hidden != 0 && may_refuse && is_first;
+  const bool is_reordered =
+      pool.default_shard.empty() && has_other_default_shard(placement.spec(), samples);
+  verdict.refuses = max_hidden != 0 && may_refuse && (is_first || is_reordered);
   return verdict;
 }
 

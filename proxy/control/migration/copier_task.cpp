@@ -7,13 +7,18 @@
 
 namespace quorate::control {
 
-void remove_guard(std::string expected,
-                  const std::function<std::string(const std::string&)>& exchange) {
+void renew_guard(std::string expected, const ring::PlacementSpec* placement,
+                 const std::function<std::string(const std::string&)>& exchange) {
+  const auto renewed = [placement](const std::string& code) {
+    const std::string plain = redis::unguarded_library(code);
+    return placement == nullptr || plain == code ? plain
+                                                 : redis::guarded_library(*placement, plain);
+  };
   // A server cannot compare and set a library. So a client's newer version is put back.
-  for (std::string wanted = redis::unguarded_library(expected); wanted != expected;) {
+  for (std::string wanted = renewed(expected); wanted != expected;) {
     const std::string found = exchange(wanted);
     if (found == expected || mutated(ControlMutation::kOverwriteNewerLibrary)) break;
-    expected = std::exchange(wanted, redis::unguarded_library(found));
+    expected = std::exchange(wanted, renewed(found));
   }
 }
 

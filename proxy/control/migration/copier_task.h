@@ -33,8 +33,8 @@ enum class CopierStep : uint8_t {
   /// Waits until the files of `target` have what it had at the first such task. The text of kNotYet
   /// is empty, unless the server has a problem.
   kSave,
-  kRemoveGuards,  ///< from the libraries of functions, at the node that has all keys
-  kCleanUp,       ///< like kDeleteCopies, but fails as soon as an owner does not answer
+  kRenewGuards,  ///< fits the guards in the libraries of functions to the ring in use
+  kCleanUp,      ///< like kDeleteCopies, but fails as soon as an owner does not answer
 };
 
 struct CopierTask {
@@ -73,10 +73,10 @@ struct CopierCounts {
   uint64_t deleted = 0;
 };
 
-/// Carries out CopierStep::kRemoveGuards for one library, whose code was `expected`. `exchange`
+/// Carries out CopierStep::kRenewGuards for one library, whose code was `expected`. `exchange`
 /// gives the server a code, or deletes the library for "", and returns the code that this has
-/// replaced.
-void remove_guard(std::string expected,
-                  const std::function<std::string(const std::string&)>& exchange);
+/// replaced. Without a `placement`, the guard is removed.
+void renew_guard(std::string expected, const ring::PlacementSpec* placement,
+                 const std::function<std::string(const std::string&)>& exchange);
 
 }  // namespace quorate::control

@@ -97,9 +97,10 @@ void MigrationAttempt::plan_copy(const cluster::Migration& migration) {
 }
 
 void MigrationAttempt::plan_cleanup(const cluster::Pool& pool) {
-  // Until the cutover is committed, the pool may keep several nodes, and need the guards.
-  if (state_ == MigrationState::kCleaning && routes_->uses_one_node())
-    steps_.emplace_back(CopierStep::kRemoveGuards);
+  // Until the cutover is committed, the pool may keep its ring, and need the old guards.
+  if (state_ == MigrationState::kCleaning &&
+      (routes_->uses_one_node() || routes_->changes_guards()))
+    steps_.emplace_back(CopierStep::kRenewGuards);
   if (state_ == MigrationState::kCleaning && !mutated(MigrationMutation::kNoSaveBeforeCleanup)) {
     steps_.insert(steps_.end(), {CopierStep::kAwaitReplicas, CopierStep::kSave});
     // The map may have a replica that this runner does not know, and that has not saved.

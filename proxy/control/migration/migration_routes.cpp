@@ -10,6 +10,7 @@
 #include "consensus/base/assert.h"
 #include "consensus/cluster/canary_keys.h"
 #include "consensus/cluster/migration_mutation.h"
+#include "consensus/ring/hash_tag.h"
 
 namespace quorate::control {
 
@@ -93,6 +94,22 @@ std::optional<MigrationRoutes::Route> MigrationRoutes::route_of(std::string_view
   if (route.owner == route.copy) return std::nullopt;
   ASSERT(route.owner != kNoPart && route.copy != kNoPart);
   return route;
+}
+
+bool MigrationRoutes::changes_guards() const {
+  const ring::PlacementSpec& other = other_.placement.spec();
+  return other.hash_tag != used_spec().hash_tag ||
+         other.sharded_prefixes != used_spec().sharded_prefixes;
+}
+
+std::optional<std::string_view> MigrationRoutes::separable_tag_of(std::string_view key) const {
+  const ring::PlacementSpec& next = other_.placement.spec();
+  if (next.shards_all_keys() || next.hash_tag.empty() || other_.nodes.size() == 1 ||
+      !(uses_one_node() || changes_guards()) || key.starts_with(cluster::kReservedKeyPrefix)) {
+    return std::nullopt;
+  }
+  const std::string_view tag = ring::hashed_part(key, next.hash_tag[0], next.hash_tag[1]);
+  return tag.size() < key.size() ? std::optional(tag) : std::nullopt;
 }
 
 bool MigrationRoutes::is_original_at(std::string_view key, size_t node) const {

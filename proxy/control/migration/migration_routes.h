@@ -36,6 +36,15 @@ class MigrationRoutes {
   const std::vector<Node>& nodes() const { return nodes_; }
   /// Returns true if the ring in use has one node.
   bool uses_one_node() const { return used_.nodes.size() == 1; }
+  const ring::PlacementSpec& used_spec() const { return used_.placement.spec(); }
+  /// Returns true if the two rings need different guards for scripts.
+  bool changes_guards() const;
+  /// Returns the key's hash tag, if it has one and the other ring's `sharded_prefixes` may newly
+  /// separate keys with one tag.
+  std::optional<std::string_view> separable_tag_of(std::string_view key) const;
+  bool will_be_sharded(std::string_view key) const {
+    return other_.placement.spec().is_sharded(key);
+  }
   /// Returns nullopt if the key stays where it is.
   std::optional<Route> route_of(std::string_view key) const;
   /// Returns true if the key migrates, and clients use it at this node.

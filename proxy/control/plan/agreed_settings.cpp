@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <type_traits>
 
+#include "consensus/base/text.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/config/schema.h"
 #include "proxy/config/text_of.h"
@@ -11,6 +13,23 @@
 namespace quorate::control {
 
 namespace {
+
+using PrefixValues = std::vector<std::string>;
+
+std::optional<PrefixValues> prefixes_in(std::string_view text) {
+  PrefixValues prefixes;
+  if (text.starts_with('[')) {
+    auto read = common::read_json<PrefixValues>(text);
+    if (!read.ok()) return std::nullopt;
+    prefixes = std::move(read).value();
+  } else {
+    do prefixes.emplace_back(base::cut_at(text, ','));
+    while (!text.empty());
+  }
+  // One comma too many must not shard all keys.
+  if (prefixes.size() > 1 && std::ranges::count(prefixes, "") != 0) return std::nullopt;
+  return ring::shortest_prefixes(std::move(prefixes));
+}
 
 /// Returns the member of `spec`, which may lie one level deeper.
 template <class T, class Holder>
@@ -30,6 +49,7 @@ AgreedSetting::Type type_of_setting() {
   if (std::is_same_v<T, uint32_t>) return kNumber;
   if (std::is_same_v<T, base::Duration>) return kMilliseconds;
   if (std::is_same_v<T, bool>) return kBool;
+  if (std::is_same_v<T, PrefixValues>) return kPrefixes;
   if (std::is_same_v<T, ring::HashKind> || std::is_same_v<T, ring::Distribution>) return kRingName;
   return std::is_enum_v<T> ? kWord : kText;
 }
@@ -38,7 +58,8 @@ template <class T>
 AgreedSetting::Value setting_value(const T& member) {
   if constexpr (std::is_same_v<T, base::Duration>) {
     return static_cast<uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(member).count());
-  } else if constexpr (std::is_same_v<T, bool> || std::is_enum_v<T>) {
+  } else if constexpr (std::is_same_v<T, bool> || std::is_enum_v<T> ||
+                       std::is_same_v<T, PrefixValues>) {
     return config::text_of(member);
   } else {
     return member;
@@ -80,6 +101,10 @@ AgreedSetting::Members members_of(InFile config::PoolSettings::*in_file, InMap H
       const auto found = std::find_if(all.begin(), all.end(), is_meant);
       if (found == all.end()) return false;
       member_in_spec(spec, in_map) = *found;
+    } else if constexpr (std::is_same_v<InMap, PrefixValues>) {
+      const auto prefixes = prefixes_in(std::get<std::string>(value));
+      if (!prefixes) return false;
+      member_in_spec(spec, in_map) = *prefixes;
     } else {
       member_in_spec(spec, in_map) = std::get<InMap>(value);
     }
@@ -108,6 +133,12 @@ std::span<const AgreedSetting> agreed_settings() {
      kRing, 10, "the two characters around a hash tag"},
     {"points", members_of(&PoolSettings::points, &PlacementSpec::points),
      kRing, 11, "points on the ring for each unit of weight"},
+    {"sharded_prefixes",
+     members_of(&PoolSettings::sharded_prefixes, &PlacementSpec::sharded_prefixes),
+     kRing, 13, "spread only these keys over the ring, such as\n"
+                "cache:,session: ('': all keys; '[]': none)"},
+    {"default_shard", members_of(&PoolSettings::default_shard, &PlacementSpec::default_shard),
+     kRing, 14, "the shard or the server that has all other keys"},
     {"on_eject", members_of(&PoolSettings::on_eject, &PoolSpec::on_eject),
      kPlain, 7, "the keys of an ejected backend get errors (keep), move along\n"
                 "the ring (rehash), or move to a spare backend (spare)"},
@@ -142,6 +173,7 @@ std::span<const AgreedSetting> agreed_settings_by_position() {
 void copy_agreed_settings(const config::PoolSettings& pool, cluster::PoolSpec& spec) {
   for (const AgreedSetting& setting : agreed_settings())
     setting.members.set(spec, setting.members.in_file(pool));
+  spec.placement = pool.placement_spec();  // has the default shard by its name on the ring
 }
 
 std::string plain_text(const AgreedSetting::Value& value) {
@@ -171,13 +203,17 @@ std::string AgreedSetting::message_text(const cluster::PoolSpec& spec) const {
 
 std::string AgreedSetting::toml_text(const cluster::PoolSpec& spec) const {
   std::string text = plain_text(members.get(spec));
+  if (members.type == Type::kPrefixes)
+    return config::toml_of(prefixes_in(text).value_or(PrefixValues()));
   if (members.type == Type::kNumber || members.type == Type::kBool) return text;
   return config::literal(members.type == Type::kMilliseconds ? text + "ms" : text);
 }
 
 std::string AgreedSetting::json_text(const cluster::PoolSpec& spec) const {
   const std::string text = plain_text(members.get(spec));
-  return is_number() || members.type == Type::kBool ? text : common::write_json(text);
+  const bool is_json =
+      is_number() || members.type == Type::kBool || members.type == Type::kPrefixes;
+  return is_json ? text : common::write_json(text);
 }
 
 }  // namespace quorate::control

@@ -29,6 +29,7 @@ struct AgreedSetting {
     kWord,      ///< an enumeration of config/choices.h; `--help` lists its words
     kRingName,  ///< the name of a hash or a distribution, which only the proxy checks
     kText,
+    kPrefixes,  ///< a list as in JSON; `pool set` also takes "a:,b:"
   };
 
   /// Says which step of `apply` changes the setting.
@@ -44,7 +45,7 @@ struct AgreedSetting {
     std::vector<std::string> words{};  ///< the possible values; empty for a number or a free text
     std::function<Value(const config::PoolSettings&)> in_file{};
     std::function<Value(const cluster::PoolSpec&)> get{};
-    /// Returns false, and changes nothing, if the value is none of `words`.
+    /// Returns false, and changes nothing, if the value is none of `words`, or no list.
     std::function<bool(cluster::PoolSpec&, const Value&)> set{};
   };
 

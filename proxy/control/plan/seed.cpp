@@ -1,11 +1,28 @@
 #include "proxy/control/plan/seed.h"
 
+#include <algorithm>
+
 #include "proxy/config/address.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/login.h"
 #include "proxy/control/plan/agreed_settings.h"
 
 namespace quorate::control {
+
+namespace {
+
+/// Returns true if only the order of the backends would give the keys that are not sharded another
+/// server.
+bool reorders_default_shard(const config::PoolSettings& old, const config::PoolSettings& pool) {
+  const ring::PlacementSpec next = pool.placement_spec();
+  const std::vector<ring::RingNode> nodes = old.ring_nodes();
+  const std::string former =
+      nodes.size() == 1 ? nodes.front().name : old.placement_spec().default_shard;
+  return !next.shards_all_keys() && pool.default_shard.empty() && next.default_shard != former &&
+         std::ranges::count(pool.ring_nodes(), former, &ring::RingNode::name) != 0;
+}
+
+}  // namespace
 
 std::optional<std::string> refusal_for_hash(const config::PoolSettings& pool,
                                             const cluster::PoolSpec& agreed) {
@@ -91,13 +108,18 @@ std::optional<std::string> refusal_for_reload(const config::Settings& running,
                                               const config::Settings& wanted,
                                               const cluster::ClusterMap& map) {
   for (const config::PoolSettings& pool : wanted.pools) {
+    const config::PoolSettings* old = running.find_pool(pool.name);
     if (!running.cluster.grouped()) {
+      if (old != nullptr && reorders_default_shard(*old, pool)) {
+        return "pool " + pool.name +
+               ": another backend is first now, and lacks the keys that are not sharded; set "
+               "default_shard to the backend that has them";
+      }
       if (!wanted.cluster.grouped() || !(pool.is_quorum() || pool.has_shards())) continue;
       return "pool " + pool.name +
              " needs the [cluster], which needs quorate upgrade, or a restart";
     }
     const cluster::Pool* agreed = map.find_pool(pool.name);
-    const config::PoolSettings* old = running.find_pool(pool.name);
     if (agreed != nullptr && old != nullptr && old->hash != pool.hash) {
       if (auto why = refusal_for_hash(pool, agreed->spec)) return why;
     }

@@ -1,7 +1,6 @@
 #include "proxy/control/plan/shares.h"
 
 #include "consensus/base/random.h"
-#include "consensus/base/text.h"
 #include "consensus/cluster/shard_name.h"
 #include "proxy/common/json_fields.h"
 
@@ -47,10 +46,8 @@ const std::vector<double>& Shares::sample(const cluster::ClusterMap& map,
   if (known.ring == ring && known.shares.size() == pool.nodes.size()) return known.shares;
   known = {ring, std::vector<double>(pool.nodes.size(), 0)};
   base::Random random(1);
-  std::string key;
   for (uint32_t i = 0; i < kSampledKeys; ++i) {
-    base::append_number(key.assign("key:"), i);
-    ++known.shares[pool.placement.owner(key, random)];
+    ++known.shares[pool.placement.owner(pool.placement.spec().sample_key(i), random)];
   }
   for (double& share : known.shares) share /= kSampledKeys;
   return known.shares;

@@ -289,6 +289,13 @@ admin::PoolReply pool_reply(const StatusPage& page, const relay::PoolPlan& pool)
   reply.counts = control::reply_of(pool, control::policy_counts_of(page.reports, pool.id),
                                    page.recent.hit_rate_of(pool.name));
   for (const relay::PrefixPlan& rule : pool.prefixes) reply.prefixes.push_back(prefix_reply(rule));
+  if (const auto node = pool.placement.default_node()) {
+    const ring::PlacementSpec& spec = pool.placement.spec();
+    reply.sharding = {
+        spec.sharded_prefixes,
+        pool.shards.empty() ? spec.default_shard : cluster::shown_shard_name(spec.default_shard),
+        page.plan.backends[pool.nodes[*node]]->label};
+  }
   if (pool.policies != cluster::KeyPolicies() || pool.rollout.epoch != 0)
     reply.policies = policies_reply(pool);
   const cluster::Pool* agreed = page.map.find_pool(pool.name);
@@ -392,6 +399,8 @@ std::string ring_json(const cluster::ClusterMap& map) {
                           .distribution = std::string(ring::name_of(view.spec.distribution)),
                           .hash_tag = view.spec.hash_tag,
                           .points = view.spec.points};
+    if (!view.spec.shards_all_keys())
+      ring.sharding = {view.spec.sharded_prefixes, view.spec.default_shard};
     for (const auto& rule : pool.spec.prefixes) ring.prefixes.push_back(prefix_reply(rule));
     for (const cluster::BackendView& one : view.nodes) {
       const cluster::Backend& server = map.backends.at(one.server);

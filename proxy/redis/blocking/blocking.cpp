@@ -26,7 +26,8 @@ DispatchResult Blocking::block(const Command& command) {
   }
   const wire::KeyWalk keys(command.spec, command.arguments);
   // The command has no key or invalid arguments, so any server can answer.
-  if (keys.empty()) return block_on_one(command, any_to_wait_on(session));
+  if (keys.empty() && !needs_default_shard(*relay_.pools[session.pool].plan, command))
+    return block_on_one(command, any_to_wait_on(session));
   bool crosses = false;
   link::Backend& backend = *backend_of_keys(relay_, command, crosses);
   const bool is_from_any_key = has_trait(command.spec.id, wire::CommandTrait::kFromAnyKey);

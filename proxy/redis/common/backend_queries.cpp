@@ -3,15 +3,28 @@
 #include <algorithm>
 #include <chrono>
 
+#include "backends/redis/module_commands.h"
 #include "backends/wire/key_walk.h"
 
 namespace quorate::redis {
+
+bool needs_default_shard(const PoolPlan& pool, const Command& command) {
+  if (!pool.placement.default_node()) return false;
+  const wire::CommandSpec& spec = command.spec;
+  if (runs_script(spec)) return wire::KeyWalk(spec, command.arguments).empty();
+  const auto is_sharded = [&](std::string_view word) {
+    return pool.placement.spec().is_sharded(word);
+  };
+  return uses_unnamed_keys(&spec, command.arguments) ||
+         (spec.asks_server && std::ranges::none_of(command.arguments.subspan(1), is_sharded));
+}
 
 link::Backend* backend_of_keys(Core& relay, const Command& command, bool& crosses) {
   const Arguments arguments = command.arguments;
   PoolRuntime& pool = relay.pools[command.session.pool];
   const wire::KeyWalk keys(command.spec, arguments);
   crosses = false;
+  if (needs_default_shard(*pool.plan, command)) return &first_backend(relay, pool);
   if (keys.empty()) return nullptr;
   const auto group_of = [&](std::string_view key) {
     return pool.plan->group_of(key, relay.backends.for_key(pool, key).number());
@@ -70,6 +83,8 @@ bool has_one_database(const Core& relay, const PoolPlan& pool) {
 }
 
 link::Backend& first_backend(Core& relay, PoolRuntime& pool) {
+  if (const auto node = pool.plan->placement.default_node())
+    return relay.backends[pool.plan->nodes[*node]];
   for (const cluster::BackendId node : pool.plan->nodes) {
     if (pool.plan->is_off_ring(node)) continue;
     // A shard keeps its data while its primary is replaced.

@@ -10,14 +10,20 @@
 
 namespace quorate::redis {
 
+/// Returns true if the pool has a default shard, and the command must run there although it shows
+/// no key of it: a script without keys, or a search of a module.
+bool needs_default_shard(const PoolPlan& pool, const Command& command);
+
 /// Returns the backend of the command's first key, or nullptr if the command has no key. Sets
 /// `crosses` if the keys belong to several backends, or to several slots of a Redis Cluster.
+/// Returns the default shard if needs_default_shard().
 link::Backend* backend_of_keys(Core& relay, const Command& command, bool& crosses);
 
 /// Returns the error for a SORT whose BY or GET pattern may form keys of another backend.
 std::optional<std::string> sort_pattern_error(const PoolPlan& pool, const Command& command);
 
-/// Returns the pool's first available backend, or its first backend if none is available.
+/// Returns the pool's default shard. Without one, returns its first available backend, or its first
+/// backend if none is available.
 link::Backend& first_backend(Core& relay, PoolRuntime& pool);
 
 /// Returns true if requests have waited for the backend for a while, perhaps behind a script.

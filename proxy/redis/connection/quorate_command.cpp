@@ -103,14 +103,18 @@ void QuorateCommand::append_backends(std::span<const relay::BackendPlan* const> 
 void QuorateCommand::append_route(const PoolPlan& pool, std::string_view key, bool resp3) {
   if (pool.replica_table != nullptr) return append_replicas(pool, key, resp3);
   const auto how = pool.placement.explain(key);
+  const bool is_sharded = pool.placement.spec().is_sharded(key);
   const relay::BackendPlan* backend =
       how.node ? relay_.pools.plan().backends[pool.nodes[*how.node]].get() : nullptr;
   wire::append_map(text_, 8, resp3);
   wire::append_pair(text_, "pool", pool.name);
   wire::append_pair(text_, "epoch", pool.epoch);
   wire::append_pair(text_, "hashed", how.hashed);
-  wire::append_pair(text_, "hash", fmt::format("{:x}", how.hash));
-  wire::append_pair(text_, "token", how.token ? fmt::format("{:x}", *how.token) : "");
+  wire::append_pair(text_, "hash", is_sharded ? fmt::format("{:x}", how.hash) : "");
+  wire::append_pair(text_, "token",
+                    how.token    ? fmt::format("{:x}", *how.token)
+                    : is_sharded ? ""
+                                 : "default");
   // A key has no owner in a random distribution.
   wire::append_pair(text_, "backend", backend != nullptr ? backend->name : "");
   wire::append_pair(text_, "address", backend != nullptr ? backend->label : "");

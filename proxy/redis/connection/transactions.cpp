@@ -97,7 +97,8 @@ DispatchResult Transactions::enqueue(const Command& command) {
   if (!is_exempt_from_acks(*relay_.pools[session.pool].plan, command))
     transaction.needs_acks = true;
   const wire::KeyWalk keys(command.spec, command.arguments);
-  if (keys.error() == wire::KeyError::kAskServer && !one_backend) {
+  const bool on_default = needs_default_shard(*relay_.pools[session.pool].plan, command);
+  if (keys.error() == wire::KeyError::kAskServer && !one_backend && !on_default) {
     return replies_.refuse_and_abort(session, std::string("ERR the keys of '")
                                                   .append(command.spec.name)
                                                   .append("' cannot be determined"));
@@ -119,6 +120,7 @@ DispatchResult Transactions::enqueue(const Command& command) {
       backend != nullptr && session.holds_pin && session.pin->backend() != backend->number();
   if (crosses || elsewhere) return replies_.refuse_and_abort(session, kCrossSlot);
   if (is_sent_whole(session)) {
+    if (on_default && !transaction.shard_key) transaction.shard_key = ring::kUnshardedKey;
     if (!keys.empty() && !transaction.shard_key)
       transaction.shard_key = command.arguments[keys.front()];
     return hold(command);

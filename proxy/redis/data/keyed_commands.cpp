@@ -1,5 +1,6 @@
 #include "proxy/redis/data/keyed_commands.h"
 
+#include "backends/redis/module_commands.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
@@ -68,8 +69,13 @@ DispatchResult KeyedCommands::send_by_getkeys(const Command& command) {
     if (ask_any_backend(session, bytes)) return Wait::kQuestion;
     return replies_.refuse_unavailable(session, relay_.backends.any(pool, session));
   }
-  link::Backend& backend = keys->empty() ? relay_.backends.any(pool, session)
-                                         : relay_.backends.for_key(pool, keys->front());
+  if (keys->empty() && pool.plan->hides_sharding()) {
+    const auto refusal =
+        refusal_without_keys(pool.plan->placement.spec(), command.spec, command.arguments);
+    if (refusal) return replies_.refuse(session, *refusal);
+  }
+  link::Backend& backend =
+      keys->empty() ? first_backend(relay_, pool) : relay_.backends.for_key(pool, keys->front());
   for (const std::string& key : *keys) {
     if (&relay_.backends.for_key(pool, key) != &backend) {
       return replies_.refuse(session, kCrossSlot);

@@ -5,6 +5,7 @@
 #include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/route_class.h"
+#include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
 
 namespace quorate::redis {
@@ -13,7 +14,8 @@ using wire::CommandFlag;
 using wire::RouteClass;
 
 bool ReplicaReads::applies(const Command& command) const {
-  return reads_only(command) && !wire::KeyWalk(command.spec, command.arguments).empty();
+  return reads_only(command) && !wire::KeyWalk(command.spec, command.arguments).empty() &&
+         !needs_default_shard(*relay_.pools[command.session.pool].plan, command);
 }
 
 DispatchResult ReplicaReads::send(const Command& command) {

@@ -22,13 +22,14 @@ void UndeclaredKeys::count(const Command& command) {
   const auto key_count = base::parse_integer<size_t>(command.arguments[2]);
   if (!pool.plan->hides_sharding() || !key_count || *key_count > words.size()) return;
   const Arguments declared = words.first(*key_count);
-  if (declared.empty()) ++pool.counters.scripts_without_keys;
+  const ring::Placement& placement = pool.plan->placement;
+  if (declared.empty() && !placement.default_node()) ++pool.counters.scripts_without_keys;
   const auto is_undeclared = [&](const ScriptKey& key) {
     if (!key.spell(declared, words.subspan(*key_count), key_)) return false;
     const size_t star = key.is_pattern ? key_.find('*') : std::string::npos;
     if (key.is_pattern && key.is_whole && star == std::string::npos) return false;  // "nosort", "#"
-    if (declared.empty()) return true;
-    const ring::Placement& placement = pool.plan->placement;
+    if (declared.empty() || !placement.spec().is_sharded(declared.front()))
+      return placement.spec().is_sharded(key_);
     if (star != std::string::npos) {
       return !placement.keeps_with(std::string_view(key_).substr(0, star), declared.front());
     }

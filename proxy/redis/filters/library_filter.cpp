@@ -18,7 +18,7 @@ DispatchResult LibraryFilter::run(const Command& command, const Next& next) {
     return send_with_hook(session, *this, {}, [&] { return next(command); });
   if (command.spec.id != wire::RedisCommand::kFunctionLoad) return next(command);
   std::vector<std::string_view> words(command.arguments.begin(), command.arguments.end());
-  const std::string code = guarded_library(pool.placement.spec().hash_tag, words.back());
+  const std::string code = guarded_library(pool.placement.spec(), words.back());
   words.back() = code;
   std::string bytes;
   wire::append_command(bytes, words);

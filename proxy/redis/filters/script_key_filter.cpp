@@ -47,7 +47,7 @@ std::optional<std::string> ScriptKeyFilter::add_guards(Session& session, cluster
     const std::string_view raw = rest.substr(0, framed.size);
     const auto lookup = wire::look_up_command(framed.arguments);
     if (lookup.error != wire::CommandError::kNone ||
-        !may_lack_guard({session, *lookup.spec, framed.arguments, raw})) {
+        !may_lack_guard(*relay_.pools[pool].plan, {session, *lookup.spec, framed.arguments, raw})) {
       guarded.append(raw);
       continue;
     }
@@ -60,13 +60,13 @@ std::optional<std::string> ScriptKeyFilter::add_guards(Session& session, cluster
   return guarded == commands ? std::nullopt : std::optional(std::move(guarded));
 }
 
-bool ScriptKeyFilter::may_lack_guard(const Command& command) const {
+bool ScriptKeyFilter::may_lack_guard(const PoolPlan& pool, const Command& command) const {
   if (!has_trait(command.spec.id, wire::CommandTrait::kRunsScript)) return false;
   const std::string_view word = command.arguments[1];
   if (!is_evalsha(command.spec.id))
-    return !is_own_script(command.arguments) && !has_guard_with_tag(word);
+    return !is_own_script(command.arguments) && !has_guard_for(pool.placement.spec(), word);
   const auto text = relay_.facts.scripts.find(command.session.listener_pool, base::lower(word));
-  return text == nullptr || !has_guard_with_tag(*text);
+  return text == nullptr || !has_guard_for(pool.placement.spec(), *text);
 }
 
 bool ScriptKeyFilter::checks_route(const Session& session) const {
@@ -128,7 +128,7 @@ ScriptKeyFilter::Script ScriptKeyFilter::examine(const Command& command, std::st
 
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   PlacementRules rules;
-  if (pool.guards_placement()) rules.hash_tag = pool.placement.spec().hash_tag;
+  if (pool.guards_placement()) rules.placement = &pool.placement.spec();
   if (checks_route(session)) {
     for (const relay::PrefixPlan& rule : pool.prefixes)
       rules.route.push_back({rule.prefix, rule.pool.empty()});
@@ -164,15 +164,20 @@ std::optional<std::string_view> ScriptKeyFilter::implied_key(const Command& comm
                                                              const Script& script) {
   const PoolPlan& pool = *relay_.pools[command.session.pool].plan;
   if (!declares_no_keys(command) || !pool.guards_placement()) return std::nullopt;
-  const auto fits = [&pool](std::string_view key, bool is_whole) {
+  const ring::PlacementSpec& placement = pool.placement.spec();
+  const auto fits = [&](std::string_view key, bool is_whole) {
     // The reply to a call without keys waits for replicas if that of any key does.
-    return (is_whole || pool.placement.keeps_with(key, key)) &&
+    return placement.is_sharded(key) && (is_whole || pool.placement.keeps_with(key, key)) &&
            target_pool_of(pool, key) == TargetPool{pool.id} &&
            pool.holds_reply_for(key) == pool.may_hold_replies();
   };
   const Arguments argv = command.arguments.subspan(3);
   for (const ScriptKey& key : script.keys) {
-    if (!key.is_pattern && key.spell({}, argv, key_) && fits(key_, key.is_whole)) return key_;
+    if (key.is_pattern || !key.spell({}, argv, key_)) continue;
+    if (fits(key_, key.is_whole)) return key_;
+    // Without a key, the call runs on the default shard.
+    if (key.is_whole ? !placement.is_sharded(key_) : !placement.may_shard(key_))
+      return std::nullopt;
   }
   for (const std::string_view word : argv) {
     const bool is_json = word.starts_with("{\"") || word.starts_with("[{");

@@ -42,7 +42,8 @@ class ScriptKeyFilter final : public Filter, public Receiver, ScriptKeyFilterDep
   DispatchResult run(const Command& command, const Next& next) override;
   void on_plan() override { known_.clear(); }
   /// Returns `commands` with the guards that their scripts need now, or nullopt if they lack none.
-  /// They have passed this filter before, perhaps while one backend of `pool` had all keys.
+  /// They have passed this filter before, perhaps while one backend of `pool` had all keys, or
+  /// under other sharded_prefixes.
   std::optional<std::string> add_guards(Session& session, cluster::PoolId pool,
                                         std::string_view commands);
 
@@ -57,7 +58,7 @@ class ScriptKeyFilter final : public Filter, public Receiver, ScriptKeyFilterDep
 
   /// Returns true if a prefix rule may put a key of the session's script into another pool.
   bool checks_route(const Session& session) const;
-  bool may_lack_guard(const Command& command) const;
+  bool may_lack_guard(const PoolPlan& pool, const Command& command) const;
   DispatchResult call(const Command& command, const Next& next);
   /// Returns nullptr for a name that the cache lacks. The result is valid until the next call.
   const Script* script_of(const Command& command);

@@ -6,10 +6,12 @@
 #include <vector>
 
 #include "backends/redis/lease_script.h"
+#include "backends/redis/module_commands.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"
+#include "proxy/redis/busy/script_calls.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/hidden_keys.h"
@@ -57,6 +59,10 @@ std::string with_remaining_timeout(Arguments arguments, const link::Pending& pen
 
 void Rerouter::add(Session& session, PoolRuntime& pool, std::string_view commands,
                    Owners& owners) const {
+  const auto add_owner = [&owners](link::Backend& owner) {
+    if (owners.backend == nullptr) owners.backend = &owner;
+    owners.crosses = owners.crosses || &owner != owners.backend;
+  };
   for (wire::Request framed; !commands.empty(); commands.remove_prefix(framed.size)) {
     if (!frame_again(commands, framed)) return;
     const Arguments arguments = framed.arguments;
@@ -65,16 +71,21 @@ void Rerouter::add(Session& session, PoolRuntime& pool, std::string_view command
       owners.needs_all_keys = true;
       continue;
     }
+    if (pool.plan->hides_sharding() &&
+        refusal_of_module_command(pool.plan->placement.spec(), &*spec, arguments))
+      owners.needs_all_keys = true;
+    if (needs_default_shard(*pool.plan, {session, *spec, arguments, commands}) &&
+        !is_own_script(arguments)) {
+      add_owner(first_backend(relay_, pool));
+      continue;
+    }
     const wire::KeyWalk keys(*spec, arguments);
     if (keys.error() == wire::KeyError::kAskServer || is_about_all_keys(arguments))
       owners.needs_all_keys = true;
     if (sort_pattern_error(*pool.plan, {session, *spec, arguments, commands}))
       owners.crosses = true;
-    for (const wire::KeyPosition key : keys) {
-      link::Backend* owner = &relay_.backends.for_key(pool, arguments[key.index]);
-      if (owners.backend == nullptr) owners.backend = owner;
-      owners.crosses = owners.crosses || owner != owners.backend;
-    }
+    for (const wire::KeyPosition key : keys)
+      add_owner(relay_.backends.for_key(pool, arguments[key.index]));
   }
 }
 
@@ -173,7 +184,11 @@ std::optional<std::string> Rerouter::route_queued(Session& session) {
   guard_queued(session);
   PoolRuntime& pool = relay_.pools[session.pool];
   Owners owners;
-  if (session.holds_pin) owners.backend = &relay_.backends.of(*session.pin);
+  if (session.holds_pin) {
+    owners.backend = &relay_.backends.of(*session.pin);
+  } else if (const auto& key = session.transaction->shard_key) {
+    owners.backend = &relay_.backends.for_key(pool, *key);  // it may be ring::kUnshardedKey
+  }
   for (const std::string& command : session.transaction->queued)
     add(session, pool, command, owners);
   if (pool.plan->has_one_backend() || (!owners.crosses && !owners.needs_all_keys))

@@ -255,6 +255,9 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     rule_words_.read(value);
   else if (name == "compress" || name == "encrypt" || name == "keys")
     set_policies(name, value);
+  else if (name == "sharded")
+    settings_.placement = ring::Placement::build(
+        {.hash_tag = "{}", .sharded_prefixes = list_of(value), .default_shard = "B"}, {});
   else if (name == "leases")
     settings_.policies.lease_prefixes = list_of(value);
   else if (name == "near_cache")

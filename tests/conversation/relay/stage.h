@@ -9,6 +9,7 @@
 //                                 write, or the last. The keys have the ids "key2" and "key1"; ? is
 //                                 missing
 //   pool redis A leases=u:,v: near_cache=*    lists of prefixes; * means all keys
+//   pool redis A B sharded=c:     sharded_prefixes, on a real ring; B is the default shard
 //   pool redis A logins=app,bank  the pool's only users; they need no password
 //   pool redis A admit_after=1 max_staleness=10s    settings of the near cache
 //   pool redis A B. migration=paused fence=5    a pool that can migrate; B is off the ring. The

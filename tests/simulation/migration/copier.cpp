@@ -61,7 +61,7 @@ void Copier::start(control::CopierTask task,
     case CopierStep::kSave:
       requests_.push_back({Command::kInfo, version_.server_of(task_.target.backend)});
       break;
-    case CopierStep::kRemoveGuards: break;
+    case CopierStep::kRenewGuards: break;
     default: plan_keys();
   }
   send_next();

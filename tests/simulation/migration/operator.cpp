@@ -11,7 +11,13 @@ ring::PlacementSpec some_placement(Scheduler& scheduler) {
   using enum ring::Distribution;
   if (scheduler.one_in(100)) return {.hash = ring::HashKind::kMd5, .distribution = kKetama};
   if (scheduler.one_in(4)) return {.distribution = kModula};
-  return {.points = static_cast<uint32_t>(2 + scheduler.below(6))};
+  ring::PlacementSpec spec{.points = static_cast<uint32_t>(2 + scheduler.below(6))};
+  if (!scheduler.one_in(3)) return spec;
+  spec.sharded_prefixes.clear();
+  for (size_t key = 0; key < kKeys; ++key) {
+    if (scheduler.one_in(2)) spec.sharded_prefixes.push_back(key_name(key));
+  }
+  return spec;
 }
 
 void add_servers(std::vector<cluster::BackendSpec>& specs, const std::string& node, size_t primary,
@@ -54,6 +60,11 @@ std::vector<size_t> Operator::migrate() {
   } else {
     do edit(wanted, present);
     while (scheduler_.one_in(3));
+  }
+  if (std::string& name = wanted.placement.default_shard;
+      !wanted.placement.shards_all_keys() &&
+      std::ranges::count(wanted.nodes, name, &Node::name) == 0) {
+    name = wanted.nodes[scheduler_.below(wanted.nodes.size())].name;
   }
   former_ = present;
   has_cancelled_ = false;

@@ -47,9 +47,10 @@ std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& setti
                      .on_ring = spec.on_ring,
                      .zone = {}});
   }
-  const ring::PlacementSpec spec{.hash = ring::HashKind::kFnv1a_64,
-                                 .distribution = ring::Distribution::kModula,
-                                 .hash_tag = "{}"};
+  ring::PlacementSpec spec{.hash = ring::HashKind::kFnv1a_64,
+                           .distribution = ring::Distribution::kModula,
+                           .hash_tag = "{}"};
+  if (!settings.placement.spec().shards_all_keys()) spec = settings.placement.spec();
   ASSERT(!ring::problem_with(spec, nodes));
   pool->placement = ring::Placement::build(spec, nodes);
   const auto has_stand_in = [](const BackendSpec& one) { return one.ejected && !one.on_ring; };

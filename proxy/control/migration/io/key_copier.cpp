@@ -429,11 +429,13 @@ void KeyCopier::prepare_cutover() {
   }
 }
 
-void KeyCopier::remove_guards() {
+void KeyCopier::renew_guards() {
+  // On a server that has all keys, a guard would fail a function for nothing.
+  const auto* placement = site_.routes->uses_one_node() ? nullptr : &site_.routes->used_spec();
   for (auto& [index, node] : nodes_) {
     if (node.node().is_off_ring) continue;
     for (const auto& library : libraries_at(index)) {
-      remove_guard(library.second, [&, at = index](const std::string& code) {
+      renew_guard(library.second, placement, [&, at = index](const std::string& code) {
         listen();
         return exchange_library(at, library.first, code);
       });

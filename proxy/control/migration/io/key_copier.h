@@ -46,8 +46,7 @@ class KeyCopier {
   base::Problem copy_changes();
   /// Follows the last round. REQUIRES: the proxies are fenced.
   void prepare_cutover();
-  /// On a server that has all keys, a guard would fail a function for nothing.
-  void remove_guards();
+  void renew_guards();
 
   /// Takes the names that the feeds have received, so that the servers need not hold them. Also
   /// keeps the connections in use, because a server may close idle ones.

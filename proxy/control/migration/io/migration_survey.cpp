@@ -41,6 +41,12 @@ struct Amount {
   }
 };
 
+/// One key of each kind with the same hash tag, or an empty string.
+struct KeysOfTag {
+  std::string sharded;
+  std::string other;
+};
+
 std::string bytes_text(uint64_t bytes) {
   constexpr auto kUnits = std::to_array({"KiB", "MiB", "GiB", "TiB"});
   if (bytes < 1024) return fmt::format("{} B", bytes);
@@ -98,6 +104,7 @@ class Surveyor {
       connect();
       for (auto& [index, node] : nodes_) sample(index, node);
       tell_keys();
+      tell_separated_tags();
       for (auto& [index, node] : nodes_) tell_server(index, node, consent.accepts_orphans);
       tell_persistence(consent);
     } catch (const keys::Error& error) {
@@ -151,6 +158,7 @@ class Surveyor {
       is_cut = seen >= kKeysInSurvey / nodes_.size() || common::monotonic_now() >= deadline;
       if (is_cut) return false;
       seen += page.size();
+      for (const std::string& key : page) note_tag(key);
       std::erase_if(page, [&](const std::string& key) {
         const auto route = site_.routes->route_of(key);
         if (route && route->copy == index) ++returning;
@@ -195,6 +203,30 @@ class Surveyor {
       refuse(keys::named_key(largest_.key) +
              " needs more than a quarter of this proxy's max_memory");
     }
+  }
+
+  void note_tag(const std::string& key) {
+    constexpr size_t kKeptBytes = 100;
+    const auto tag = site_.routes->separable_tag_of(key);
+    if (!tag) return;
+    KeysOfTag& keys = tags_[ring::hash_of(ring::HashKind::kXxh3, *tag)];
+    (site_.routes->will_be_sharded(key) ? keys.sharded : keys.other) = key.substr(0, kKeptBytes);
+  }
+
+  void tell_separated_tags() {
+    constexpr size_t kNamedTags = 5;
+    size_t count = 0;
+    std::vector<std::string> pairs;
+    for (const auto& [hash, one] : tags_) {
+      if (one.sharded.empty() || one.other.empty() || ++count > kNamedTags) continue;
+      pairs.push_back(keys::named_key(one.sharded) + " from " + keys::named_key(one.other));
+    }
+    if (count == 0) return;
+    survey_.lines.push_back(
+        fmt::format("sharded_prefixes separates the keys of {}{}, so a transaction or a script on "
+                    "both can fail: {}{}",
+                    is_estimate_ ? "at least " : "", base::counted(count, "hash tag"),
+                    fmt::join(pairs, ", "), count > kNamedTags ? ", and more" : ""));
   }
 
   void tell_server(size_t index, NodeConnection& node, bool accepts_orphans) {
@@ -278,6 +310,7 @@ class Surveyor {
   std::map<size_t, NodeConnection> nodes_;
   std::map<size_t, Amount> arriving_;
   std::map<size_t, uint64_t> returning_;
+  std::map<uint64_t, KeysOfTag> tags_;  // by the hash of the tag; about kKeysInSurvey at most
   keys::KeyFacts largest_;
   bool is_estimate_ = false;
   MigrationSurvey survey_;

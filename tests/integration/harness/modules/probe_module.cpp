@@ -1,8 +1,10 @@
-// A Redis module for newer_servers_test.py. Each command replies with its own name.
+// A Redis module for tests. Each command replies with its own name.
 //
 //   PROBE.READ key, PROBE.WRITE key   are flagged "readonly" and "write"
 //   PROBE.SECOND word key             has its key in the second place
 //   PROBE.ADMIN                       is flagged "admin"
+//   PROBE.ALL, FT.CREATE              have no key
+//   FT.SEARCH index                   declares its index as a key, as some releases do
 //
 // Debian has no package with redismodule.h, so the few functions are declared here.
 #include <cstddef>
@@ -35,5 +37,8 @@ extern "C" int RedisModule_OnLoad(void* context, void**, int) {
   return create_command(context, "probe.read", say_name, "readonly", 1, 1, 1) |
          create_command(context, "probe.write", say_name, "write", 1, 1, 1) |
          create_command(context, "probe.second", say_name, "readonly", 2, 2, 1) |
+         create_command(context, "probe.all", say_name, "readonly", 0, 0, 0) |
+         create_command(context, "ft.create", say_name, "write", 0, 0, 0) |
+         create_command(context, "ft.search", say_name, "readonly", 1, 1, 1) |
          create_command(context, "probe.admin", say_name, "admin", 0, 0, 0);
 }

@@ -30,6 +30,8 @@ const std::map<std::string, std::string> kOtherValues = {
     {"distribution", R"("ketama")"},
     {"hash_tag", R"("[]")"},
     {"points", "80"},
+    {"sharded_prefixes", R"(["a,b", "c:"])"},
+    {"default_shard", R"("b:1")"},
     {"on_eject", R"("rehash")"},
     {"min_up", "2"},
     {"min_copies", "2"},
@@ -58,7 +60,8 @@ struct OneDifference {
         std::string("[pool.p]\nprotocol = 'redis'\nlisten = '127.0.0.1:6379'\n") +
         (setting.step == AgreedSetting::Step::kConsistency
              ? "consistency = 'async'\nbackends = [['a:1', 'b:1']]\n"
-             : "backends = ['a:1', 'b:1']\n");
+             : "backends = ['a:1', 'b:1']\n") +
+        (setting.key == "default_shard" ? "sharded_prefixes = []\n" : "");
     usual = voter_file("", pool);
     other = voter_file("", pool + line + "\n");
     for (const cluster::Change& change : std::initializer_list<cluster::Change>{
@@ -117,7 +120,8 @@ TEST_CASE("the flag of each agreed setting does what its key in the file does") 
     OperatorRequest request{.action = "pool set"};
     CLI::App command;
     cli::add_agreed_settings(command, request);
-    command.parse(setting.flag() + " " + pool.value);
+    command.parse(setting.flag() + " " +
+                  (pool.value[0] == '[' ? "'" + pool.value + "'" : pool.value));
     CHECK(pool.after(request).find_pool("p")->spec == pool.wanted);
   });
 }
@@ -145,7 +149,9 @@ TEST_CASE("each agreed setting is a drift, which a reload leaves and apply ends"
 TEST_CASE("the export has each agreed setting, unless it has its default") {
   for_each_agreed_setting([](const AgreedSetting& setting, const OneDifference& pool) {
     const std::string usual = process::export_pools(pool.map, pool.usual, "p").value();
-    CHECK(usual.find(setting.key + " = ") == std::string::npos);
+    // The default shard must not depend on the order of the backends.
+    CHECK((usual.find(setting.key + " = ") != std::string::npos) ==
+          (setting.key == "default_shard"));
     OperatorRequest request{.action = "pool set"};
     request.set(setting, setting.members.get(pool.wanted));
     const cluster::ClusterMap changed = pool.after(request);
@@ -153,6 +159,56 @@ TEST_CASE("the export has each agreed setting, unless it has its default") {
     CHECK(other.find(pool.line) != std::string::npos);
     CHECK(drift_of(voter_file("", other), changed).empty());
   });
+}
+
+TEST_CASE("apply never spreads keys that share a server before and after it") {
+  std::vector<config::Settings> files;
+  for (const char* backends : {"'a:1'", "'b:1', 'a:1', 'c:1'", "'d:1', 'c:1'", "'d:1'"}) {
+    for (const char* list : {"''", "'x:'", "'x:', 'y:'"}) {
+      files.push_back(voter_file(
+          "", std::string("[pool.p]\nprotocol = 'redis'\nlisten = '127.0.0.1:6379'\npoints = 1\n") +
+                  "backends = [" + backends + "]\nsharded_prefixes = [" + list + "]\n"));
+    }
+  }
+  const auto ring_in = [](const cluster::ClusterMap& map) {
+    return ring_of(map, *map.find_pool("p"));
+  };
+  const auto spreads = [](const cluster::MigrationRing& ring, const char* key) {
+    return ring.nodes.size() > 1 && ring.placement.is_sharded(key);
+  };
+  OneDifference pool(agreed_settings().back());
+  for (size_t pair = 0; pair < files.size() * files.size(); ++pair) {
+    CAPTURE(pair);
+    const config::Settings& from = files[pair / files.size()];
+    const config::Settings& to = files[pair % files.size()];
+    pool.map = {.cluster = {1, 1}, .cluster_version = cluster::kNewestClusterVersion};
+    REQUIRE(cluster::apply(pool.map, 1, seed_of(from.pools.front(), from.cluster)).ok());
+    const auto plan = plan_apply(to, pool.map, {});
+    REQUIRE((plan.ok() ? "" : plan.error()) == "");
+    std::vector rings{ring_in(pool.map)};
+    for (const ApplyStep& step : plan.value().steps) {
+      pool.map = pool.after(step.request);
+      rings.push_back(ring_in(pool.map));
+    }
+    CHECK(drift_of(to, pool.map).empty());
+    const std::string& first = rings.front().placement.default_shard;
+    const bool stays =
+        std::ranges::count(rings.back().nodes, first, &cluster::MigrationNode::name) != 0;
+    for (const cluster::MigrationRing& ring : rings) {
+      for (const char* key : {"x:1", "y:1", "z"})
+        CHECK((!spreads(ring, key) || spreads(rings.front(), key) || spreads(rings.back(), key)));
+      if (stays && !ring.placement.shards_all_keys()) CHECK(ring.placement.default_shard == first);
+    }
+  }
+}
+
+TEST_CASE("sharded_prefixes needs cluster version 4") {
+  cluster::DefinePool definition;
+  definition.spec.placement.sharded_prefixes.clear();
+  CHECK(cluster::version_needed_by(definition) == 4);
+  cluster::BeginMigration migration;
+  migration.ring.placement = definition.spec.placement;
+  CHECK(cluster::version_needed_by(migration) == 4);
 }
 
 TEST_CASE("a file of pools changes only the probe settings that it sets, and only in a cluster") {

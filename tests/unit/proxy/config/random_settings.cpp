@@ -252,6 +252,15 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
   pool.probe_timeout = std::min(pool.probe_timeout, pool.probe_interval);
   if (cluster.may_vote() && pool.discovery == Discovery::kNone)
     pool.probe_failures = std::clamp(pool.probe_failures, 2U, 100U);
+  pool.sharded_prefixes = {""};
+  pool.default_shard.clear();
+  if (pool.protocol == Protocol::kRedis && !pool.is_quorum() &&
+      pool.distribution == Distribution::kRing && pool.discovery == Discovery::kNone &&
+      pool.resolve == Resolve::kOne) {
+    pool.sharded_prefixes = {"h${", "a"};
+    if (coin()) pool.sharded_prefixes.clear();
+    pool.default_shard = pool.default_backend()->name;
+  }
   draw_policies(pool);
   return pool;
 }

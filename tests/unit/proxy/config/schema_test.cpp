@@ -123,7 +123,7 @@ TEST_CASE("what decides placement says that a change moves keys") {
   });
   CHECK(moving == std::set<std::string_view>{"backends", "hash", "distribution", "points",
                                              "hash_tag", "name", "weight", "spare", "shard", "rule",
-                                             "resolve"});
+                                             "resolve", "sharded_prefixes", "default_shard"});
 }
 
 TEST_CASE("passwords, users' hashes, keys and the cluster's secret are secret, and only they") {

@@ -456,7 +456,9 @@ TEST_CASE("the removal of a guard keeps the last library that a client has loade
   const auto plain = [](int version) {
     return "#!lua name=l\nredis.call('GET','k" + std::to_string(version) + "')";
   };
-  const auto guarded = [&](int version) { return redis::guarded_library("{}", plain(version)); };
+  const auto guarded = [&](int version) {
+    return redis::guarded_library({.hash_tag = "{}"}, plain(version));
+  };
   REQUIRE(guarded(0) != plain(0));
   // Before each of the first three exchanges, a client may load or delete the library.
   for_all<4>([&](bool first, bool second, bool third, bool deletes) {
@@ -464,7 +466,7 @@ TEST_CASE("the removal of a guard keeps the last library that a client has loade
     std::string stored = guarded(0);
     std::string wanted = plain(0);
     int exchanges = 0;
-    remove_guard(stored, [&](const std::string& code) {
+    renew_guard(stored, nullptr, [&](const std::string& code) {
       if (++exchanges <= 3 && acts[exchanges - 1]) {
         const bool is_deleted = deletes && exchanges == 1;
         stored = is_deleted ? "" : guarded(exchanges);

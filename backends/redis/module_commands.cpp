@@ -1,0 +1,137 @@
+#include "backends/redis/module_commands.h"
+
+#include <algorithm>
+#include <initializer_list>
+
+#include "backends/wire/key_walk.h"
+#include "backends/wire/route_class.h"
+#include "consensus/base/limits.h"
+#include "consensus/base/text.h"
+
+namespace quorate::redis {
+
+namespace {
+
+using ModuleCall = std::span<const std::string_view>;
+
+bool is_word_among(std::string_view word, std::initializer_list<std::string_view> words) {
+  return std::ranges::any_of(
+      words, [word](std::string_view one) { return base::equal_ignoring_case(word, one); });
+}
+
+/// Returns the size of `call` if it lacks the word.
+size_t place_of_word(ModuleCall call, std::string_view word) {
+  size_t place = 0;
+  while (place < call.size() && !base::equal_ignoring_case(call[place], word)) ++place;
+  return place;
+}
+
+bool has_name_with(ModuleCall call, std::string_view start) {
+  return base::equal_ignoring_case(call[0].substr(0, start.size()), start);
+}
+
+/// Some releases declare the name of the index as a key. A dictionary of suggestions is a real key.
+bool is_of_search(ModuleCall call) {
+  return (has_name_with(call, "ft.") && !has_name_with(call, "ft.sug")) ||
+         has_name_with(call, "_ft.");
+}
+
+/// Redis 6 has no flag for the commands of modules.
+bool is_of_module(const wire::CommandSpec& spec) {
+  return spec.id == wire::RedisCommand::kUnknown && (spec.flags.has(wire::CommandFlag::kModule) ||
+                                                     spec.name.find('.') != std::string_view::npos);
+}
+
+/// Returns true if each server has the same answer, or if all servers get the command.
+bool is_harmless_on_shards(const wire::CommandSpec* spec, ModuleCall call) {
+  if (call.size() > 1 &&
+      is_word_among(call[0], {"ft.config", "_ft.config", "graph.config", "json.debug"}) &&
+      is_word_among(call[1], {"get", "help"})) {
+    return true;
+  }
+  return spec != nullptr && (spec->name.ends_with("|help") || wire::administers(*spec));
+}
+
+std::string module_error(ModuleCall call, std::string_view why) {
+  return "ERR '" + base::lower(call[0].substr(0, limits::kLearnedNameBytes)) + "' " +
+         std::string(why);
+}
+
+constexpr std::string_view kSeesOneShard =
+    "would see only one of the pool's shards: set sharded_prefixes, so that one shard has the keys "
+    "of this module";
+
+/// REQUIRES: `call` is FT.CREATE, and has the name of the index.
+bool may_index_sharded_keys(const ring::PlacementSpec& placement, const wire::CommandSpec* spec,
+                            ModuleCall call) {
+  const auto may_shard = [&](std::string_view prefix) { return placement.may_shard(prefix); };
+  const ModuleCall options = call.subspan(2, place_of_word(call.subspan(2), "schema"));
+  const ModuleCall list = options.subspan(place_of_word(options, "prefix"));
+  const size_t count = list.size() > 2 ? base::parse_integer<size_t>(list[1]).value_or(0) : 0;
+  if (count != 0)
+    return std::ranges::any_of(list.subspan(2, std::min(count, list.size() - 2)), may_shard);
+  // RediSearch 1 indexes only what FT.ADD names, and keeps the index in keys. Later releases index
+  // all keys.
+  const bool is_release_1 = spec != nullptr && spec->single_key == 1 && spec->arity == -1 &&
+                            place_of_word(options, "on") == options.size();
+  if (!is_release_1) return may_shard("");
+  const auto kinds = {"idx:", "ft:", "nm:", "tag:", "geo:"};
+  return std::ranges::any_of(
+      kinds, [&](const char* kind) { return may_shard(std::string(kind).append(call[1])); });
+}
+
+/// Returns true if a search would need a key that the default shard may lack.
+bool searches_sharded_keys(const ring::PlacementSpec& placement, const wire::CommandSpec* spec,
+                           ModuleCall call) {
+  const auto is_sharded = [&](std::string_view key) { return placement.is_sharded(key); };
+  if (call.size() < 3) return false;
+  if (is_word_among(call[0], {"ft.create", "ft._createifnx"}))
+    return may_index_sharded_keys(placement, spec, call);
+  if (is_word_among(call[0], {"ft.mget"})) return std::ranges::any_of(call.subspan(2), is_sharded);
+  if (is_word_among(call[0],
+                    {"ft.add", "ft.safeadd", "ft.addhash", "ft.safeaddhash", "ft.get", "ft.del"}))
+    return is_sharded(call[2]);
+  // TS.MRANGE finds a series by its labels.
+  return is_word_among(call[0], {"ts.create", "ts.alter", "ts.add", "ts.incrby", "ts.decrby"}) &&
+         is_sharded(call[1]) && place_of_word(call, "labels") + 1 < call.size();
+}
+
+}  // namespace
+
+bool uses_unnamed_keys(const wire::CommandSpec* spec, ModuleCall arguments) {
+  if ((spec != nullptr && !is_of_module(*spec)) || is_harmless_on_shards(spec, arguments))
+    return false;
+  if (is_of_search(arguments) ||
+      is_word_among(arguments[0],
+                    {"ts.mget", "ts.mrange", "ts.mrevrange", "ts.queryindex", "graph.list"})) {
+    return true;
+  }
+  // The server has its own error for a missing key.
+  if (spec == nullptr || spec->asks_server || spec->single_key != 0) return false;
+  return wire::route_of(*spec).to != wire::RouteClass::kAllBackends &&
+         wire::KeyWalk(*spec, arguments).empty();
+}
+
+std::optional<std::string> refusal_of_module_command(const ring::PlacementSpec& placement,
+                                                     const wire::CommandSpec* spec,
+                                                     ModuleCall arguments) {
+  if (placement.shards_all_keys()) {
+    if (uses_unnamed_keys(spec, arguments)) return module_error(arguments, kSeesOneShard);
+  } else if (searches_sharded_keys(placement, spec, arguments)) {
+    return module_error(arguments,
+                        "would index keys under sharded_prefixes, but a search sees only the "
+                        "default shard: use a prefix outside that list");
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> refusal_without_keys(const ring::PlacementSpec& placement,
+                                                const wire::CommandSpec& spec,
+                                                ModuleCall arguments) {
+  if (!placement.shards_all_keys() || !is_of_module(spec) ||
+      is_harmless_on_shards(&spec, arguments))
+    return std::nullopt;
+  return module_error(arguments, kSeesOneShard);
+}
+
+}  // namespace quorate::redis
