@@ -116,6 +116,8 @@ std::map<std::vector<uint32_t>, double> shares_of(const PoolRing& ring) {
     shares[slot.nodes] += 1.0 / static_cast<double>(ring.slots.size());
   }
   if (!ring.slots.empty() || ring.placement.empty()) return shares;
+  // The default shard has keys even if it has no sharded ones.
+  if (const auto node = ring.placement.default_node()) shares[{*node}] = 1.0 / kKeysPerShare;
   base::Random random(1);
   for (size_t key = 0; key < kKeysPerShare; ++key) {
     shares[{ring.placement.owner(ring.spec.sample_key(key), random)}] += 1.0 / kKeysPerShare;
@@ -131,6 +133,7 @@ void add_groups(drill::FleetPool& pool, const admin::PoolReply& reply,
   }
   const auto ring = std::ranges::find(rings, pool.name, &PoolRing::name);
   if (!pool.discovery.empty() || ring == rings.end()) return;
+  if (reply.sharding) pool.default_server = reply.sharding->address;
   std::map<std::string, std::vector<std::string>> replicas;
   for (const admin::ShardReply& shard : reply.shards) {
     for (const admin::ReplicaReply& replica : shard.replicas) {

@@ -53,6 +53,7 @@ struct FleetPool {
   std::vector<KeyGroup> groups;  ///< empty if the ring was not read
   std::vector<FleetPrefix> prefixes;
   std::map<std::string, uint64_t> min_copies{};  ///< of each shard, by the address of its primary
+  std::string default_server{};  ///< the address that has the keys outside sharded_prefixes
 
   bool is_byzantine() const { return consistency == "byzantine"; }
   /// Returns true if a quorum of a key's servers decides.

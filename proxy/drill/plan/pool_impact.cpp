@@ -99,6 +99,9 @@ class ServerHit {
       }
       if (fault_.kind == control::FaultKind::kFlaky) fail_by_chance();
     }
+    if (is_hit(pool_.default_server))
+      impact_.notes.emplace_back(
+          "the default shard is hit, and so are all keys outside sharded_prefixes");
     note_what_is_down(impact_, pool_);
     return std::move(impact_);
   }
