@@ -105,6 +105,10 @@ void PlanSimulator::add(OperatorRequest request, std::set<std::string> needs) {
 
   const cluster::Pool& pool = *map_.find_pool(request.pool);
   if (request.action == kRolloutAction) cluster::end_rollout(after.pools.at(pool.serial).rollout);
+  const std::vector<std::string>& sharded = pool.spec.placement.sharded_prefixes;
+  if (const cluster::Pool* first = first_map_.find_pool(request.pool);
+      command.migrates && first != nullptr && first->spec.placement.sharded_prefixes != sharded)
+    request.planned_sharded_prefixes = sharded;
   const auto planned_now = plan_operator_command(request, first_map_, {});
   std::set<std::string>& awaited = awaited_[request.pool];
   needs.insert(awaited.begin(), awaited.end());

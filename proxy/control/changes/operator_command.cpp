@@ -613,12 +613,34 @@ OrMessage<OperatorCommand> plan_with_migration(
   return with_migration(std::move(planned).value(), request, map);
 }
 
+/// Plans as if the pool had the planned list. A migration then includes the change of the list.
+OrMessage<OperatorCommand> plan_with_planned_list(const OperatorRequest& request,
+                                                  const std::vector<std::string>& list,
+                                                  const cluster::ClusterMap& map,
+                                                  const cluster::Pool& pool) {
+  OperatorRequest earlier{.action = "pool set"};
+  earlier.texts["sharded_prefixes"] = common::write_json(list);
+  auto planned = plan_placement(earlier, map, pool);
+  if (planned.ok()) planned = plan_with_migration(request, map_after(planned.value(), map), {});
+  if (!planned.ok()) return planned;
+  for (group::Request& step : planned.value().steps) {
+    auto* begin = std::get_if<cluster::BeginMigration>(std::get_if<cluster::Change>(&step));
+    if (begin != nullptr) begin->from = cluster::ring_of(map, pool);
+  }
+  return planned;
+}
+
 }  // namespace
 
 base::Result<OperatorCommand, std::string> plan_operator_command(
     const OperatorRequest& request, const cluster::ClusterMap& map,
     const std::vector<cluster::ThawSlots::Returned>& returned) {
   if (auto cancellation = plan_removal_of_new_node(request, map)) return std::move(*cancellation);
+  if (const auto& list = request.planned_sharded_prefixes) {
+    const cluster::Pool* pool = map.find_pool(request.pool);
+    if (pool != nullptr && pool->spec.placement.sharded_prefixes != *list)
+      return plan_with_planned_list(request, *list, map, *pool);
+  }
   auto planned = plan_with_migration(request, map, returned);
   if (planned.ok() || request.force || request.action != "backend remove") return planned;
   // --force overrides several checks of a removal, and only the first one has refused.

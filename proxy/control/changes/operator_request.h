@@ -42,6 +42,9 @@ struct OperatorRequest {
   /// If not empty, the pools must have this fingerprint (control/apply/drift.h), and each new
   /// server must answer.
   std::string fingerprint{};
+  /// The list that an earlier step of `apply` sets. With it, this step can be checked before that
+  /// one.
+  std::optional<std::vector<std::string>> planned_sharded_prefixes{};
   std::optional<std::string> error{};  ///< describes a field with an invalid value
   std::optional<bool> bounded_loss{};
   bool spare = false;
@@ -73,7 +76,8 @@ struct OperatorRequest {
               omit_empty(whole_shard), omit_empty(named("skip_check", skips_check)),
               omit_empty(no_migrate), omit_empty(named("no_save", skips_saves)),
               omit_empty(named("keep_orphans", keeps_orphans)),
-              omit_empty(named("delete_orphans", deletes_orphans)), omit_empty(bounded_loss))
+              omit_empty(named("delete_orphans", deletes_orphans)), omit_empty(bounded_loss),
+              omit_empty(planned_sharded_prefixes))
   bool operator==(const OperatorRequest&) const = default;
 
   uint32_t number_or(const std::string& key, uint32_t fallback) const;

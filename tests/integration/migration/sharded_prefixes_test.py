@@ -63,7 +63,7 @@ class ShardedPrefixes(MigrationTest, ApplyTest):
         self.assertEqual(client.ask("FT.CREATE", "i", "PREFIX", 1, "doc:", "SCHEMA"), b"FT.CREATE")
         self.assertIn(b"would index keys", client.ask("FT.CREATE", "i", "SCHEMA"))
         where = harness.run(harness.QUORATE, "ring", "where", "job:1", "--admin", proxy.admin, env=self.env)
-        self.assertRegex(where.stdout, f"default +{servers[1].address}")
+        self.assertRegex(where.stdout, f"default\t{servers[1].address}")
 
     def test_several_shards_without_the_list_refuse_a_search(self):
         servers = [self.redis("--loadmodule", MODULE) for _ in range(2)]
@@ -115,14 +115,20 @@ class ShardedPrefixes(MigrationTest, ApplyTest):
         primaries = [node[0] for node in nodes]
         backends = [[one.address for one in node] for node in nodes]
         (a,) = self.found_with_nodes([nodes[1]], "all", **self.PATIENT)
+        self.client(a.proxy).ask("MSET", "key:{7}", 1, "lock:{7}", 1)
         with self.application(a):
             self.edit([a], backends=backends, sharded_prefixes=["load:", "key:"])
+            plan = self.ok(a.cli("apply", a.config, "--dry-run"))
+            self.assertIn("separates the keys of 1 hash tag", plan)
+            self.assertNotIn("one server for all keys", plan)
             self.applied(a, *self.LONG_PAUSE)
             self.assertEqual(self.holders(primaries, b"job:"), [primaries[1]])
             self.assertEqual(self.holders(primaries, b"key:"), primaries)
             status = a.cli("status")
             self.assertRegex(status.stdout, rf'{primaries[1].address} +\["key:", "load:"\]')
             self.assertIn("add the default_shard", status.stderr)
+            drill = a.cli("drill", "backend", primaries[1].address, "--dry-run")
+            self.assertIn("the default shard is hit", drill.stdout + drill.stderr)
             self.edit([a], backends=backends[2:], sharded_prefixes=[""])
             self.applied(a, *self.LONG_PAUSE)
         self.assertEqual(self.holders(primaries, b"job:"), [primaries[2]])
