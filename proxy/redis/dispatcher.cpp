@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <functional>
 
-#include "backends/redis/module_commands.h"
+#include "backends/redis/modules/module_commands.h"
 #include "backends/redis/newer_forms.h"
 #include "backends/redis/quorum/command_class.h"
 #include "backends/redis/server_release.h"

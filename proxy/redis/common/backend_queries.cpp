@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "backends/redis/module_commands.h"
+#include "backends/redis/modules/module_commands.h"
 #include "backends/wire/key_walk.h"
 
 namespace quorate::redis {

@@ -1,6 +1,6 @@
 #include "proxy/redis/data/keyed_commands.h"
 
-#include "backends/redis/module_commands.h"
+#include "backends/redis/modules/module_commands.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"

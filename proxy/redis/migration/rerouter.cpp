@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "backends/redis/lease_script.h"
-#include "backends/redis/module_commands.h"
+#include "backends/redis/modules/module_commands.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"

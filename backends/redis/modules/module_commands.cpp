@@ -1,4 +1,4 @@
-#include "backends/redis/module_commands.h"
+#include "backends/redis/modules/module_commands.h"
 
 #include <algorithm>
 #include <initializer_list>
