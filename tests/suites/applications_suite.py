@@ -9,9 +9,12 @@ Prints a table, and the reason of each trial that did not work. Fails if a resul
 TRIALS, which the table in docs/reference/applications.md repeats.
 
     applications_suite.py [--name NAME …] [--target one three async all quorum byzantine]
+
+Another suite can run each of ALL_TRIALS at any address: see Stage.run_trial() and judge().
 """
 
 import argparse
+import collections
 import contextlib
 import json
 import os
@@ -20,6 +23,7 @@ import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../integration"))
+import codec_suite  # noqa: E402
 import harness  # noqa: E402
 from harness.quorum import QuorumTest  # noqa: E402
 from harness.resp import Resp  # noqa: E402
@@ -37,6 +41,8 @@ PHP = ("php", "session_trial.php")
 FRAMEWORK = ("php", "php_trials.php")
 RAILS = ("ruby", "rails_caches.rb")
 DJANGO = (sys.executable, "django_caches.py")
+# These programs end by themselves, and their keys differ from run to run.
+SERVER = codec_suite.SERVER
 
 CELERY_TAG = {"broker_transport_options": {"global_keyprefix": "{c}"}}
 
@@ -84,6 +90,16 @@ TRIALS = [
     (PYTHON, "channels-redis", None, UNSHARDED),
     (PYTHON, "channels-redis", {"prefix": "{a}", "flush": True}, SHARDED),
     (PYTHON, "channels-redis", {"pubsub": True}, TRUSTED),
+    (SERVER, "mediawiki-redis", None, UNSHARDED),
+    (SERVER, "rspamd", None, UNSHARDED),
+]
+
+Trial = collections.namedtuple("Trial", "program name setting protocol", defaults=["redis"])
+# Those above, and those that only codec_suite.py has.
+ALL_TRIALS = [Trial(*row[:3]) for row in TRIALS] + [
+    Trial(program, name, "text", protocol)
+    for program, name, protocol, *_ in codec_suite.TRIALS
+    if (program, name) not in [row[:2] for row in TRIALS]
 ]
 
 
@@ -112,19 +128,21 @@ class Stage(QuorumTest, ShardsTest):
         backends = [{"address": one.address, "name": str(n)} for n, one in enumerate(servers)]
         return self.quorate({"p": {"backends": backends}}).address()
 
-    def run_trial(self, address, program, name, setting):
-        """Returns (the application's version, its complaint or None, its error replies, its data)."""
+    def run_trial(self, address, program, name, setting, protocol="redis"):
+        """Empties the server or pool at `address`, and runs a Trial there.
+        Returns (the application's version, its complaint or None, its error replies, its data)."""
         with Resp(address) as client:
-            self.assertEqual(client.ask("FLUSHALL"), b"OK")
+            client.send_raw(b"FLUSHALL\r\n" if protocol == "redis" else b"flush_all\r\n")
+            self.assertIn(client.file.readline(), (b"+OK\r\n", b"OK\r\n"))
         words = [] if setting is None else [setting if isinstance(setting, str) else json.dumps(setting)]
         with contextlib.closing(ErrorTap(address)) as tap:
             child = self.spawn(
                 [program[0], os.path.join(HERE, "applications", program[1]), name, harness.HOST, str(tap.port), *words],
                 self.path(f"trial-{len(self.children)}.log"),
             )
-            end = time.monotonic() + 60 * harness.TIME_FACTOR
+            end = time.monotonic() + (180 if program == SERVER else 60) * harness.TIME_FACTOR
             while (code := child.process.poll()) is None and time.monotonic() < end:
-                if any("CROSSSLOT" in one or "consistency is" in one for one in tap.errors):
+                if program != SERVER and any("CROSSSLOT" in one or "consistency is" in one for one in tap.errors):
                     end = min(end, time.monotonic() + 3)  # some applications repeat the command for ever
                 time.sleep(0.05)
             child.kill()
@@ -133,7 +151,8 @@ class Stage(QuorumTest, ShardsTest):
         if code != 0:
             complaints.append("the work was not done in time" if code is None else lines[-1])
         errors = [one for one in tap.errors if not one.startswith("NOSCRIPT")]
-        return lines[0].removeprefix("version: "), "; ".join(complaints) or None, errors, data_at(address)
+        data = data_at(address) if protocol == "redis" and program != SERVER else collections.Counter()
+        return lines[0].removeprefix("version: "), "; ".join(complaints) or None, errors, data
 
 
 def run_trials(target, trials):

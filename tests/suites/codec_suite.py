@@ -1,7 +1,7 @@
-"""Runs the caches of Django and Rails and the sessions of PHP through a pool without lists, through
-one that compresses all keys, and through one that encrypts all keys. Then searches the server's data
-and a backup for a text that the applications have stored. Fails if the operations that fail differ
-from TRIALS, which docs/reference/applications.md repeats.
+"""Runs the caches of Django and Rails, the sessions of PHP, MediaWiki and rspamd through a pool without
+lists, through one that compresses all keys, and through one that encrypts all keys. Then searches the
+server's data and a backup for a text that the applications have stored. Fails if the operations that
+fail differ from TRIALS, which docs/reference/applications.md repeats.
 
     codec_suite.py [--name NAME …]
 
@@ -28,6 +28,7 @@ TEXT = "a known plaintext"
 DJANGO = (sys.executable, "django_caches.py")
 RAILS = ("ruby", "rails_caches.rb")
 PHP = ("php", "php_sessions.php")
+SERVER = (sys.executable, "server_trials.py")
 
 # The program, the application, its protocol, and what fails under compression and under encryption.
 TRIALS = [
@@ -38,6 +39,9 @@ TRIALS = [
     (RAILS, "rails-MemCacheStore", "memcached", set(), {"increment", "decrement"}),
     (PHP, "php-redis", "redis", {"with locking"}, {"with locking"}),
     (PHP, "php-memcached", "memcached", set(), set()),
+    (SERVER, "mediawiki-redis", "redis", {"jobs"}, {"jobs", "login throttle"}),
+    (SERVER, "mediawiki-memcached", "memcached", set(), {"login throttle"}),
+    (SERVER, "rspamd", "redis", {"rate limit"}, {"Bayes", "rate limit"}),
 ]
 
 
@@ -101,12 +105,13 @@ def run_trial(program, name, protocol, feature):
     stage.setUp()
     try:
         stage.start(protocol, feature)
-        done = harness.run(
-            program[0], os.path.join(HERE, "applications", program[1]), name, *stage.proxy.host_and_port(), TEXT
-        )
-        if done.returncode != 0 or "\nworks: " not in done.stdout:
+        script = os.path.join(HERE, "applications", program[1])
+        done = harness.run(program[0], script, name, *stage.proxy.host_and_port(), TEXT, timeout=180)
+        if done.returncode != 0 or not re.search("\n(works|fails): ", done.stdout):
             return "", {}, [f"the trial has failed: {(done.stdout + done.stderr)[-500:]}"]
-        problems = stage.problems_with_data(feature)
+        # rspamd stores only numbers, and MediaWiki's memcached client compresses by itself.
+        has_no_text = name == "rspamd" or (name, feature) == ("mediawiki-memcached", "compress")
+        problems = [] if has_no_text else stage.problems_with_data(feature)
     finally:
         if not stage.doCleanups():
             sys.exit(f"quorate failed in the trial of {name}")

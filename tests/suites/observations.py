@@ -6,7 +6,7 @@ import re
 from harness.resp import Resp
 from harness.tcp import TcpRelay
 
-ERROR = re.compile(rb"(?:^|\r\n)-([A-Z]{3,} [^\r\n]*)")
+ERROR = re.compile(rb"(?:^|\r\n)(?:-|(?=(?:CLIENT|SERVER)_ERROR ))([A-Z_]{3,} [^\r\n]*)")  # of Redis or memcached
 RANDOM = re.compile(rb"[0-9a-z-]{32,}|\d+:[0-9a-f]{12}$")
 SIZE = {b"list": "LLEN", b"set": "SCARD", b"zset": "ZCARD", b"hash": "HLEN"}
 
