@@ -121,6 +121,53 @@ constexpr Requirement kOfQuorum[] = {
     {"DISCARD", kForQuorum},
 };
 
+struct TaskRequirements {
+  std::string_view user;  ///< fills "which … needs"
+  std::vector<std::string_view> commands;
+};
+
+TaskRequirements requirements_of(ServerTask task) {
+  switch (task) {
+    case ServerTask::kFence:
+      return {"the fence of a rollout or a migration",
+              {"HELLO", "CLIENT LIST", "CLIENT KILL id 0", "ZADD ~q:fence no-score 0",
+               "ZSCORE ~q:fence 0"}};
+    case ServerTask::kFunctions:
+      return {"the migration of functions", {"FUNCTION LIST", "FUNCTION LOAD no-code"}};
+    case ServerTask::kRewrite:
+      return {"`pool reencrypt`",
+              {"INFO server", "SCAN 0", "GETRANGE ~q:0 0 0", "STRLEN ~q:0", "WATCH ~q:0", "MULTI"}};
+    case ServerTask::kRewriteHashes:
+      return {"`pool reencrypt`", {"HSCAN ~q:0 0", "HGET ~q:0 0", "EVAL return 0"}};
+    case ServerTask::kSave: return {"a save", {"BGSAVE no-option"}};
+    case ServerTask::kSaveLog: return {"a save", {"BGREWRITEAOF"}};
+    case ServerTask::kSwitchover:
+      return {"a switchover", {"FAILOVER no-option", "REPLCONF capa eof"}};
+    case ServerTask::kMigration: break;
+  }
+  return {"a migration",
+          {"HELLO",
+           "INFO server",
+           "CLIENT LIST",
+           "CLIENT KILL id 0",
+           "CLIENT ID",
+           "CLIENT UNBLOCK 0",
+           "CLIENT TRACKING off",
+           "SCAN 0",
+           "TYPE ~q:0",
+           "MEMORY USAGE ~q:0",
+           "DUMP ~q:0",
+           "PTTL ~q:0",
+           "RESTORE ~q:0 0 0",
+           "DEL ~q:0",
+           "UNLINK ~q:0",
+           "ZADD ~q:fence no-score 0",
+           "ZSCORE ~q:fence 0",
+           "TIME",
+           "EVAL return 0",
+           "SUBSCRIBE __redis__:invalidate"}};
+}
+
 std::span<const Requirement> requirements_of(cluster::Consistency mode) {
   if (is_quorum(mode)) return kOfQuorum;
   return kOfShard;
@@ -272,6 +319,42 @@ std::optional<std::string> read_list_trial(const Pipeline& commands,
                           : "near_cache_prefixes needs HELLO 3, CLIENT TRACKING and PTTL");
   }
   return std::nullopt;
+}
+
+Pipeline task_trial_commands(ServerTask task, const CommandNames& names, bool is_queued) {
+  Pipeline commands{.renamed = &names};
+  if (task == ServerTask::kSaveLog && !is_queued) return commands;  // no argument makes it harmless
+  const TaskRequirements requirements = requirements_of(task);
+  for (std::string_view words : requirements.commands) {
+    std::vector<std::string_view> command;
+    while (!words.empty()) command.push_back(base::cut_at(words, ' '));
+    commands.add(command);
+  }
+  return commands;
+}
+
+std::optional<std::string> read_task_trial(ServerTask task, std::span<const std::string> replies) {
+  const TaskRequirements requirements = requirements_of(task);
+  std::string refused;
+  std::string error;  // the first
+  bool may_have_other_name = false;
+  for (size_t i = 0; i < replies.size(); ++i) {
+    if (!is_refused(replies[i])) continue;
+    const bool is_about_key = error_in(replies[i]).find("key") != std::string::npos;
+    // A rewrite uses only the clients' keys.
+    if (is_about_key && (task == ServerTask::kRewrite || task == ServerTask::kRewriteHashes))
+      continue;
+    const std::string_view name = name_in(requirements.commands[i]);
+    refused.append(refused.empty() ? "" : ", ").append(name);
+    if (is_about_key) refused += " (for the keys ~q:*)";
+    if (error.empty()) error = error_in(replies[i]);
+    may_have_other_name |= is_unknown(replies[i]) && may_be_renamed(name.substr(0, name.find(' ')));
+  }
+  if (refused.empty()) return std::nullopt;
+  return "refuses " + refused + ", which " + std::string(requirements.user) + " needs (" + error +
+         "). Allow that at the server" +
+         (may_have_other_name ? "; if a command has another name, give that in rename_commands"
+                              : "");
 }
 
 }  // namespace quorate::redis

@@ -41,4 +41,22 @@ Pipeline list_trial_commands(const cluster::KeyPolicies& policies);
 std::optional<std::string> read_list_trial(const Pipeline& commands,
                                            std::span<const std::string> replies);
 
+/// What a step of an operator's change does at a server.
+enum class ServerTask : uint8_t {
+  kFence,
+  kFunctions,
+  kRewrite,
+  kRewriteHashes,
+  kSave,
+  kSaveLog,
+  kSwitchover,
+  kMigration
+};
+
+/// Returns the commands that try a task. Unless a MULTI has them queued, they run and change no
+/// data; the connection is then of no use after kMigration.
+Pipeline task_trial_commands(ServerTask task, const CommandNames& names, bool is_queued);
+/// Returns what the server refuses, with the remedy. REQUIRES: each command has its reply.
+std::optional<std::string> read_task_trial(ServerTask task, std::span<const std::string> replies);
+
 }  // namespace quorate::redis

@@ -60,7 +60,8 @@ std::string without_logins(std::string text) {
 }
 
 std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::string& by) {
-  if (request.path == "/api/v1/reload/check") return std::nullopt;
+  if (request.path == "/api/v1/reload/check" || request.path == kApplyCheckPath)
+    return std::nullopt;
   const std::string route = request.path.substr(request.path.rfind('/') + 1);
   AuditRecord record{
       .by = by, .from = request.from, .what = route, .is_of_drill = route.starts_with("drill")};

@@ -71,11 +71,26 @@ struct ChangeReply {
   std::optional<uint64_t> id{};
   std::optional<uint64_t> epoch{};
   bool partly_done = false;  ///< the command has failed after its first step
+  std::vector<std::string> warnings{};
 
   JSON_FIELDS(ok, defaulted(outcome), what, consequences, omit_empty(pool),
               omit_empty(moves_slots_of), omit_empty(awaits), omit_empty(hides_keys),
               omit_empty(migrates), omit_empty(lacks_new_server), omit_empty(then), defaulted(text),
-              omit_empty(index), omit_empty(id), omit_empty(epoch), omit_empty(partly_done))
+              omit_empty(index), omit_empty(id), omit_empty(epoch), omit_empty(partly_done),
+              omit_empty(warnings))
+};
+
+inline constexpr const char* kApplyCheckPath = "/api/v1/apply/check";
+
+/// The body of a POST to kApplyCheckPath. The reply is a ChangeReply.
+struct ApplyCheckRequest {
+  std::string fingerprint{};  ///< of the map before the first step
+  bool reloads = false;
+  bool dry_run = false;                   ///< of the `apply`; the check never changes anything
+  std::vector<std::string> steps{};       ///< bodies for /api/v1/change
+  std::vector<std::string> migrations{};  ///< those that migrate keys, and have had no dry run
+
+  JSON_FIELDS(fingerprint, reloads, dry_run, steps, migrations)
 };
 
 // The body of a reload has one of these words for each flag.

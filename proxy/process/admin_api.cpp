@@ -199,6 +199,19 @@ void reload(const Call& call) {
   });
 }
 
+void check_apply(const Call& call) {
+  const auto read = common::read_json<admin::ApplyCheckRequest>(call.request.body);
+  if (!read.ok()) return call.respond(json(409, control::invalid_json("the body is no plan")));
+  const auto check = [&changes = call.changes, plan = read.value(),
+                      answer = as_json(call.respond)](const config::Settings* reloaded) {
+    changes.check_apply(plan, reloaded, answer);
+  };
+  if (!read.value().reloads) return check(nullptr);
+  call.reloader.preview(check, [respond = call.respond](const admin::ReloadReply& refusal) {
+    respond(json(409, control::invalid_json(refusal.diagnostics)));
+  });
+}
+
 void upgrade_route(const Call& call) {
   call.upgrader.begin(call.request.body, as_json(call.respond));
 }
@@ -294,6 +307,7 @@ constexpr Route kRoutes[] = {
     {"POST", "/api/v1/orphans", orphans},
     {"POST", "/api/v1/reload", reload},
     {"POST", "/api/v1/reload/check", reload},
+    {"POST", admin::kApplyCheckPath, check_apply},
     {"POST", "/api/v1/upgrade", upgrade_route},
     {"POST", "/api/v1/unpause", unpause},
 };

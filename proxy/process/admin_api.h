@@ -28,6 +28,7 @@
 //        /api/v1/drills    the reports of drills, and /api/v1/drill/observations
 //                          (admin/drill_routes.h)
 //   POST /api/v1/orphans   counts or deletes orphaned keys (control/api/io/orphan_job.h)
+//   POST /api/v1/apply/check  checks what a plan of `quorate apply` needs of the servers
 //   POST /api/v1/reload    reloads the configuration; /api/v1/reload/check changes nothing
 //   POST /api/v1/upgrade   starts the new program; the body is empty, or a timeout in milliseconds
 //   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names

@@ -131,6 +131,13 @@ void Reloader::reload(admin::ReloadRequest request, Answer answer) {
   read();
 }
 
+void Reloader::preview(OnPreview on_preview, Answer on_refusal) {
+  waiting_.push_back({{.is_dry_run = true, .allows_hidden_keys = true},
+                      std::move(on_refusal),
+                      std::move(on_preview)});
+  read();
+}
+
 void Reloader::on_signal() {
   if (upgrader_.postpones_reload()) {
     common::open_log(settings_.log);
@@ -179,6 +186,11 @@ void Reloader::read() {
 
 void Reloader::answer_request(const ReloadFiles& files, const Request& request) {
   admin::ReloadReply outcome = try_reload(files, request.flags);
+  if (outcome.ok && request.on_preview) {
+    config::Settings next = config::live_settings(settings_, files.loaded.value().settings);
+    control::keep_leaving_entries(settings_, topology_.map(), next);
+    return request.on_preview(&next);
+  }
   if (!outcome.ok || request.flags.is_dry_run) return request.answer(std::move(outcome));
   queries_.gather_counters(
       [outcome = std::move(outcome), answer = request.answer](const auto&) { answer(outcome); });

@@ -55,6 +55,7 @@ struct ReloaderDependencies {
 class Reloader final : public control::Component, ReloaderDependencies {
  public:
   using Answer = std::function<void(admin::ReloadReply)>;
+  using OnPreview = std::function<void(const config::Settings*)>;
   struct Upcalls {
     /// Makes `next` the settings of the process. Its `refused` pools still do not start.
     std::function<void(config::Settings next, std::map<std::string, std::string> refused)>
@@ -68,6 +69,8 @@ class Reloader final : public control::Component, ReloaderDependencies {
 
   /// Answers when all workers use the new configuration.
   void reload(admin::ReloadRequest request, Answer answer);
+  /// Passes the settings that a reload would give to `on_preview`, or else calls `on_refusal`.
+  void preview(OnPreview on_preview, Answer on_refusal);
   /// Also reopens the log file.
   void on_signal();
   /// Returns true if the last reload of on_signal() was refused.
@@ -88,6 +91,7 @@ class Reloader final : public control::Component, ReloaderDependencies {
   struct Request {
     admin::ReloadRequest flags;
     Answer answer;
+    OnPreview on_preview{};
   };
 
   void read();

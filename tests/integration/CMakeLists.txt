@@ -26,7 +26,7 @@ set_tests_properties(integration/quorum_moves integration/quorum integration/hos
 
 # Tests find these libraries beside quorate, and load them into proxies or servers.
 add_custom_target(integration_modules)
-foreach(library wrong_clock fake_dns silent_openssl stalled_disk probe_module)
+foreach(library wrong_clock fake_dns silent_openssl stalled_disk probe_module search_module)
   add_library(${library} MODULE harness/modules/${library}.cpp)
   set_target_properties(${library} PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}
     COMPILE_OPTIONS "" LINK_OPTIONS "")

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "consensus/base/format.h"
+#include "consensus/base/limits.h"
 #include "proxy/admin/command_replies.h"
 #include "proxy/cli/apply/comparison.h"
 #include "proxy/cli/change/await_job.h"
@@ -112,6 +113,8 @@ class Applier {
     id_ = id_of_plan(plan_);
     if (!options_.plan.empty() && options_.plan != id_) return refuse(kClusterHasChanged);
     if (const int problem = check_servers(/*is_reloaded=*/false)) return problem;
+    if (const int problem = check_whole_plan()) return problem;
+    if (const int problem = check_logins(/*is_reloaded=*/false)) return problem;
     if (!is_json() || !(options_.change.request.dry_run || options_.change.yes)) write_plan();
     if (const int problem = check_consent()) return problem;
     if (options_.change.request.dry_run) {
@@ -251,6 +254,75 @@ class Applier {
     return kExitOk;
   }
 
+  /// Lets the proxy check what all steps need of the servers, with the logins of the new file.
+  int check_whole_plan() {
+    if (options_.change.request.skips_check) return kExitOk;
+    admin::ApplyCheckRequest check{.fingerprint = control::fingerprint_of(sides_.map),
+                                   .reloads = is_reload(plan_.steps.front()),
+                                   .dry_run = options_.change.request.dry_run};
+    for (const ApplyStep& step : plan_.steps) {
+      if (is_reload(step) || step.removes_pool) continue;
+      control::OperatorRequest request = options_for(step).request;
+      request.fingerprint.clear();
+      check.steps.push_back(common::write_json(request));
+      if (step.migrates && (!step.is_valid_now || needs_reload(step)))
+        check.migrations.push_back(check.steps.back());
+    }
+    const std::string body = common::write_json(check);
+    if (body.size() > limits::kAdminRequestBytes - 4 * limits::kKiB)
+      return refuse(
+          "the plan is too long for one check: change fewer servers at a time, or give "
+          "--skip-check");
+    const AdminAnswer answer = admin_post(sides_.admin, admin::kApplyCheckPath, body);
+    if (answer.status == 405) {
+      warn("the proxy's release cannot check what the later steps need of the servers");
+      return kExitOk;
+    }
+    if (!answer.has_reply() || !common::read_json<admin::Refusal>(answer.text))
+      return report_answer(answer, err_);
+    const auto reply = common::read_json_loosely<admin::ChangeReply>(answer.text);
+    for (const std::string& line : reply.warnings) warn(line);
+    return reply.ok ? kExitOk : refuse(reply.text);
+  }
+
+  void warn(const std::string& line) {
+    sides_.notes.push_back(line);
+    err_ << "warning: " << config::printable(line) << "\n";
+  }
+
+  /// Tries each `pool reencrypt` as a client. A login that the reload changes must wait for it.
+  int check_logins(bool is_reloaded) {
+    if (options_.change.request.skips_check) return kExitOk;
+    for (const config::PoolSettings& pool : sides_.file.pools) {
+      const auto rewrites = [&](const ApplyStep& step) {
+        return step.request.action == control::kReencryptAction && step.request.pool == pool.name;
+      };
+      const bool is_first = std::ranges::count(plan_.steps.front().rewrites_first, pool.name) != 0;
+      if (!is_first && std::ranges::none_of(plan_.steps, rewrites)) continue;
+      const bool waits = !is_first && reload_changes_login(pool.name);
+      if (waits && !is_reloaded)
+        warn("the login for `pool reencrypt` at pool " + pool.name + " is tried after the reload");
+      if (waits != is_reloaded) continue;
+      std::vector<std::string> prefixes;
+      const cluster::Pool* agreed = sides_.map.find_pool(pool.name);
+      for (const auto& policies :
+           {pool.policies(), agreed != nullptr ? agreed->spec.policies : cluster::KeyPolicies{}}) {
+        for (const cluster::ListedPrefix& one : policies.prefixes) prefixes.push_back(one.prefix);
+      }
+      if (const auto why = backup::refusal_for_reencrypt(rewrite_options(pool.name), prefixes))
+        return refuse("`quorate pool reencrypt` would fail: " + *why);
+    }
+    return kExitOk;
+  }
+
+  bool reload_changes_login(const std::string& pool) const {
+    return std::ranges::any_of(sides_.context.reload_lines, [&](const std::string& line) {
+      const std::string path = line.substr(0, line.find(": "));
+      return path == "pool." + pool || path == "pool." + pool + ".password" ||
+             path == "pool." + pool + ".users" || path.starts_with("pool." + pool + ".listen");
+    });
+  }
+
   void write_plan() {
     progress_ << "plan " << id_ << ":\n";
     size_t number = 0;
@@ -304,13 +376,17 @@ class Applier {
     return code;
   }
 
-  int reencrypt(const std::string& pool) {
+  backup::Options rewrite_options(const std::string& pool) const {
     backup::Options rewrite{.admin = sides_.admin,
                             .pool = pool,
                             .login = options_.login,
                             .is_terminal = options_.change.terminal};
     rewrite.login.default_password = sides_.file.find_pool(pool)->password;
-    return backup::run_reencrypt(rewrite, progress_, err_);
+    return rewrite;
+  }
+
+  int reencrypt(const std::string& pool) {
+    return backup::run_reencrypt(rewrite_options(pool), progress_, err_);
   }
 
   /// The map learns a little later which keys a reload has loaded. So a refusal counts only if it
@@ -339,7 +415,8 @@ class Applier {
     ++done_;
     if (sides_.context.is_alone) return plan_rest();
     if (plan_.steps.size() == 1) return kExitOk;
-    const int code = await_map(plan_.steps[1].fingerprint, {});
+    int code = await_map(plan_.steps[1].fingerprint, {});
+    if (code == kExitOk) code = check_logins(/*is_reloaded=*/true);
     return code == kExitOk ? check_servers(/*is_reloaded=*/true) : code;
   }
 

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "backends/wire/glob.h"
 #include "consensus/base/time.h"
@@ -61,5 +62,8 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err);
 /// Waits for the pool's rollout, rewrites its values, and records that in the cluster. It needs
 /// only `admin`, `pool` and `login`.
 int run_reencrypt(const Options& options, std::ostream& out, std::ostream& err);
+/// Returns why run_reencrypt() could not log in, or use the keys with these prefixes.
+std::optional<std::string> refusal_for_reencrypt(const Options& options,
+                                                 const std::vector<std::string>& prefixes);
 
 }  // namespace quorate::backup

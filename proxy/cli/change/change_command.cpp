@@ -453,6 +453,8 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
     ChangeReply answered;
     if (const int problem = ask(options, body, answered, out, err)) return problem;
     write_step(options, answered, out);
+    for (const std::string& line : answered.warnings)
+      err << "warning: " << config::printable(line) << "\n";
     const bool goes_on = !answered.then.text.empty();
     if (goes_on && options.request.action == "pool adopt") {
       const int founded = await_adoption_plan(options, err);
@@ -468,6 +470,7 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
       return drops ? delete_orphans_after(options, answered, err) : followed;
     }
     body = control::parse_operator_request(answered.then.text).value_or(OperatorRequest{});
+    body.skips_check = options.request.skips_check;
     if (!options.wait || followed != kExitOk) {
       err << (!answered.moves_slots_of.empty() ? "when the slots have moved" : "afterwards")
           << ", run: quorate backend remove " << body.name << "\n";

@@ -51,6 +51,11 @@ void add_pool_option(CLI::App& command, ChangeOptions& change) {
   command.add_option("-p,--pool", change.request.pool, "the pool; needed if there are several");
 }
 
+void add_skip_check(CLI::App& command, ChangeOptions& change) {
+  command.add_flag("--skip-check", change.request.skips_check,
+                   "do not check the servers and their data first");
+}
+
 /// Returns UINT32_MAX for a longer time, which the proxy then refuses.
 uint32_t whole_milliseconds(base::Duration time) {
   return static_cast<uint32_t>(std::min<int64_t>(time / std::chrono::milliseconds(1), UINT32_MAX));
@@ -86,6 +91,7 @@ CLI::Option* add_no_save(CLI::App& command, ChangeOptions& change) {
 }
 
 void add_migration_flags(CLI::App& command, ChangeOptions& change) {
+  add_skip_check(command, change);
   command.add_flag("--no-migrate", change.request.no_migrate,
                    "change the ring at once: keys that get another server\n"
                    "are not found. Needed to remove a dead server");
@@ -170,8 +176,6 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
         "--replicate-from", change.request.replicate_from,
         "host:port at which the other servers of the shard reach\n"
         "the new one, if not at its address");
-    backend.get_subcommand(verb)->add_flag("--skip-check", change.request.skips_check,
-                                           "do not inspect the new server first");
   }
   for (const char* verb : {"add", "remove", "replace", "weight"})
     add_migration_flags(*backend.get_subcommand(verb), change);
@@ -282,6 +286,7 @@ void add_rollout_options(CLI::App& command, ChangeOptions& change) {
   command.add_flag("--force", change.request.force,
                    "go on although proxies or values are not ready;\n"
                    "without a change, end the rollout that runs");
+  add_skip_check(command, change);
   command.footer("Without a change, the command waits for the rollout that runs.");
 }
 
@@ -323,6 +328,7 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
       change);
   auto* replicas = add("replicas", "change the number of replicas of a quorum pool");
   add_number_setting(*replicas, "replicas", "replicas", "3 or 5", change)->required();
+  add_skip_check(*replicas, change);
   auto* recover = add("recover",
                       "go on with the remaining copies, after a shard or a slot\nhas lost the "
                       "servers that had all writes");
@@ -435,7 +441,6 @@ void add_apply_commands(CLI::App& app, ApplyOptions& options, int& result) {
                    "(default: $QUORATE_PASSWORD, or the pool's password)")
       ->type_name("FILE");
   add_migration_flags(*apply, change);
-  apply->add_flag("--skip-check", change.request.skips_check, "do not inspect new servers first");
   apply->add_flag("--delete-orphans", change.request.deletes_orphans,
                   "delete keys from servers that do not own them");
 }

@@ -36,7 +36,8 @@ struct OperatorCommand {
   bool lacks_new_server = false;  ///< that migration waits for a server that does not answer
   std::string then;  ///< JSON of the command to send after the wait for slots or servers, or empty
   std::string pool;  ///< the backend's pool; empty if the command names no backend
-  std::string removed_pool;  ///< the pool that the command removes, or empty
+  std::string removed_pool;             ///< the pool that the command removes, or empty
+  std::vector<std::string> warnings{};  ///< the consequences that are also shown with --yes
 };
 
 /// Returns the plan, or an error for the operator. `returned` is ReplicaAdmission::returned().

@@ -152,7 +152,9 @@ class Rotation(RolloutTest):
             self.path("rollout.log"),
             env=self.env,
         )
-        wait_until(lambda: servers[1].address in waiting.log(), "the command to name the server")
+        wait_until(
+            lambda: waiting.log().count(servers[1].address) > 1, "the check and then the wait to name the server"
+        )
         self.assertIn(servers[1].address, a.cli("pool", "rollout", "--compress", "on", "--yes").stderr)
         self.ok(a.cli("pool", "rollout", "--force", "--yes"))
         self.assertEqual(self.policies(a)["rollout_state"], "complete")

@@ -49,7 +49,7 @@ class Saves(MigrationTest):
         self.fill(a)
         ask(source, "SAVE")
         ask(target, "ACL", "SETUSER", "default", "-bgsave")
-        self.begin(a, "add", target.address)
+        self.begin(a, "add", target.address, "--skip-check")
         waiting = self.wait_for_problem(a, "copying", "refuses BGSAVE")
         self.assertEqual((waiting["saving"], waiting["pauses"]), (target.address, 0))
         self.assertIn("--no-save", self.incident(a, "migration")["command"])

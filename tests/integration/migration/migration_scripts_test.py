@@ -127,7 +127,7 @@ class OneOwner(MigrationTest, ApplyTest):
         self.client(a).ask("FUNCTION", "LOAD", LIBRARY)
         with Resp(staying.address) as server:
             server.ask("ACL", "SETUSER", "default", "-function|load")
-            self.begin(a, "remove", leaving.address, *self.LONG_PAUSE)
+            self.begin(a, "remove", leaving.address, "--skip-check", *self.LONG_PAUSE)
             self.wait_for_state(a, "cleaning")
             self.assertTrue(has_guard(staying))
             server.ask("ACL", "SETUSER", "default", "+function|load")

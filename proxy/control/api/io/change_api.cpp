@@ -106,27 +106,35 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
     for (const ServerCheck::Failure& failure : failures) {
       if (failure.is_absent ? needs_answer : !failure.is_warning) {
         return answer(409, invalid_json("nothing was changed, because " + failure.text +
-                                        (is_final ? "" : " (--skip-check changes it anyway)")));
+                                        (is_final ? "" : ServerCheck::kWayOut)));
       }
+      if (failure.is_unknown) command.value().warnings.push_back(failure.text);
       if (failure.is_absent) command.value().lacks_new_server = command.value().migrates;
       command.value().consequences.push_back(
           failure.text + (failure.is_absent ? "; it is not used until it passes" : ""));
     }
     steps_->carry_out(std::move(command).value(), answer);
   };
-  server_check_.check(settings_, *membership_, topology_.map(),
-                      map_after(planned.value(), topology_.map()),
-                      survey_of(planned.value(), request), on_checked);
+  PlanNeeds needs;
+  needs.add_step(request, planned.value(), topology_.map());
+  server_check_.check(settings_, *membership_, std::move(needs),
+                      request.fingerprint.empty() ? CheckScope::kCommand : CheckScope::kStepOfApply,
+                      {survey_of(planned.value(), request, settings_, topology_.map())},
+                      on_checked);
 }
 
 ServerCheck::Survey ChangeApi::survey_of(const OperatorCommand& command,
-                                         const OperatorRequest& request) const {
-  if (!command.migrates || topology_.plan().pool_named(command.pool) == nullptr) return {};
-  const cluster::ClusterMap map = map_after_steps(command, topology_.map());
+                                         const OperatorRequest& request,
+                                         const config::Settings& settings,
+                                         const cluster::ClusterMap& before) const {
+  if (!command.migrates || topology_.plan().pool_named(command.pool) == nullptr ||
+      settings.find_pool(command.pool) == nullptr)
+    return {};
+  const cluster::ClusterMap map = map_after_steps(command, before);
   const cluster::Pool& pool = *map.find_pool(command.pool);
   if (!pool.migration) return {};
-  const MigrationSite site(map, pool, PlanBuilder(topology_.builder()).build(settings_, map),
-                           std::make_shared<const MigrationRoutes>(map, pool), settings_,
+  const MigrationSite site(map, pool, PlanBuilder(topology_.builder()).build(settings, map),
+                           std::make_shared<const MigrationRoutes>(map, pool), settings,
                            facts_.memory.limit);
   const MigrationConsent consent{
       .accepts_orphans = request.keeps_orphans || request.deletes_orphans,

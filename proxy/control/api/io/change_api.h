@@ -49,6 +49,9 @@ class ChangeApi final : public Component, ChangeApiDependencies {
   void close() override;
 
   void change(const std::string& body, OperatorSteps::Answer answer);
+  /// `reloaded` has the settings after the plan's reload, or is nullptr if it has none.
+  void check_apply(const admin::ApplyCheckRequest& plan, const config::Settings* reloaded,
+                   const OperatorSteps::Answer& answer);
   OrphanJob::Answer orphans(const std::string& body);
   bool is_sweeping() const { return orphan_job_.is_sweeping(); }
 
@@ -56,8 +59,11 @@ class ChangeApi final : public Component, ChangeApiDependencies {
   /// Returns the command that `body` asks for, or why this proxy refuses it.
   base::Result<OperatorCommand, std::string> command_of(const std::string& body) const;
   /// Returns the check of the keys that would migrate; it is empty if none would.
-  ServerCheck::Survey survey_of(const OperatorCommand& command,
-                                const OperatorRequest& request) const;
+  ServerCheck::Survey survey_of(const OperatorCommand& command, const OperatorRequest& request,
+                                const config::Settings& settings,
+                                const cluster::ClusterMap& before) const;
+  /// The same for a step of `apply` that needs the steps before it.
+  ServerCheck::Survey early_survey(const std::string& body, const ApplyStart& start) const;
   void found_despite_marks(const OperatorRequest& request, const std::string& marks,
                            OperatorSteps::Answer answer);
   std::optional<std::string> refusal_for_removal(const OperatorCommand& command) const;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "consensus/base/error.h"
+#include "consensus/base/format.h"
 #include "consensus/failover/admission.h"
 #include "proxy/common/background.h"
 #include "proxy/config/address.h"
@@ -98,6 +99,28 @@ ServerCheck::Failure inspect_new_server(const cluster::ClusterMap& map,
   return {address + " fails its check: " + failure_text(found.problem), is_absent};
 }
 
+/// Blocks. The pool goes on without one of its own servers that does not answer.
+ServerCheck::Failure inspect_for_plan(const InspectedServer& server,
+                                      const config::PoolSettings& file) {
+  auto found = inspect_new_server(*server.map, server.map->backends.at(server.serial), file);
+  if (server.is_new || !found.is_absent) return found;
+  return {.text = std::move(found.text), .is_warning = true, .is_unknown = true};
+}
+
+std::vector<ServerCheck::Failure> failures_in(const NeedsVerdict& verdict) {
+  std::vector<ServerCheck::Failure> failures;
+  if (!verdict.refusals.empty()) {
+    const size_t others = verdict.refusals.size() - 1;
+    failures.push_back(
+        {verdict.refusals.front() +
+         (others == 0 ? ""
+                      : ". The check also fails at " + base::counted(others, "other server"))});
+  }
+  for (const std::string& text : verdict.unknown)
+    failures.push_back({.text = text, .is_warning = true, .is_unknown = true});
+  return failures;
+}
+
 /// Runs one part of a check on a thread.
 void run_part(uv_loop_t* loop, const std::shared_ptr<CheckResults>& results,
               ServerCheck::Survey find) {
@@ -122,7 +145,8 @@ void ask_members_for_login(member::Membership& membership, const cluster::Cluste
     membership.check_login(
         member.address, server, [results, name = member.name](const auto& refusal) {
           if (!refusal) return results->end_part();
-          results->end_part({{.text = fmt::format("at proxy {}, {}", name, *refusal)}});
+          results->end_part(
+              {{.text = fmt::format("at proxy {}, {}", name, *refusal), .is_of_member = true}});
         });
   }
 }
@@ -130,24 +154,30 @@ void ask_members_for_login(member::Membership& membership, const cluster::Cluste
 }  // namespace
 
 void ServerCheck::check(const config::Settings& settings, member::Membership& membership,
-                        const cluster::ClusterMap& before, cluster::ClusterMap after, Survey survey,
+                        PlanNeeds needs, CheckScope scope, std::vector<Survey> surveys,
                         OnDone on_done) {
   const auto results = std::make_shared<CheckResults>(CheckResults{is_closed_, std::move(on_done)});
-  const auto map = std::make_shared<const cluster::ClusterMap>(std::move(after));
-  for (const auto& [serial, backend] : map->backends) {
+  const auto file = std::make_shared<const config::Settings>(settings);
+  for (const InspectedServer& server : needs.inspected) {
+    const cluster::ClusterMap& map = *server.map;
+    const cluster::Backend& backend = map.backends.at(server.serial);
     const cluster::BackendSpec& spec = backend.spec;
-    const auto known = before.backends.find(serial);
-    if (known != before.backends.end() && known->second.spec.address == spec.address) continue;
-    const config::PoolSettings* pool = settings.find_pool(map->pools.at(backend.pool).spec.name);
+    const config::PoolSettings* pool = file->find_pool(map.pools.at(backend.pool).spec.name);
     if (pool == nullptr) continue;
-    if (!settings_of_server(*pool, spec).password.empty()) {
-      ask_members_for_login(membership, *map, {pool->name, spec.name, spec.address}, results);
+    if (server.is_new && !settings_of_server(*pool, spec).password.empty()) {
+      ask_members_for_login(membership, map, {pool->name, spec.name, spec.address}, results);
     }
-    run_part(loop_, results, [map, added = &backend, file = *pool] {
-      return std::vector{inspect_new_server(*map, *added, file)};
+    run_part(loop_, results,
+             [server, file, pool] { return std::vector{inspect_for_plan(server, *pool)}; });
+  }
+  if (!needs.pools.empty()) {
+    run_part(loop_, results, [pools = std::move(needs.pools), file, scope] {
+      return failures_in(check_needs(pools, *file, scope));
     });
   }
-  if (survey) run_part(loop_, results, std::move(survey));
+  for (Survey& survey : surveys) {
+    if (survey) run_part(loop_, results, std::move(survey));
+  }
   results->end_part();
 }
 

@@ -36,7 +36,8 @@ admin::ChangeReply change_reply(const OperatorCommand& command, CommandOutcome o
           .migrates = command.migrates,
           .lacks_new_server = command.lacks_new_server,
           .then = {command.then},
-          .text = text};
+          .text = text,
+          .warnings = command.warnings};
 }
 
 }  // namespace

@@ -24,13 +24,6 @@ namespace {
 constexpr uint64_t kKeysInSurvey = 100'000;
 constexpr std::chrono::seconds kSurveyTime{2};
 
-/// The arguments are harmless, because a server without DISCARD would run them at the next EXEC.
-constexpr auto kCommandsOfMigration = std::to_array<std::string_view>(
-    {"CLIENT LIST", "CLIENT KILL id 0", "CLIENT ID", "CLIENT UNBLOCK 0", "CLIENT TRACKING off",
-     "SUBSCRIBE __redis__:invalidate", "SCAN 0", "TYPE ~q:0", "MEMORY USAGE ~q:0", "DUMP ~q:0",
-     "PTTL ~q:0", "RESTORE ~q:0 0 0", "DEL ~q:0", "UNLINK ~q:0", "ZADD ~q:fence no-score 0",
-     "ZSCORE ~q:fence 0", "TIME", "EVAL return 0"});
-
 struct Amount {
   uint64_t keys = 0;
   uint64_t bytes = 0;
@@ -54,26 +47,6 @@ std::string bytes_text(uint64_t bytes) {
   size_t unit = 0;
   for (; value >= 1024 && unit + 1 < kUnits.size(); ++unit) value /= 1024;
   return fmt::format("{:.1f} {}", value, kUnits.at(unit));
-}
-
-/// Returns the commands that the server refuses, such as "DUMP, CLIENT KILL". A server checks the
-/// rights when it queues a command.
-std::string missing_rights(keys::Keyspace& server) {
-  if (server.ask(0, {"MULTI"}).is_error()) return {};
-  std::string missing;
-  for (const std::string_view line : kCommandsOfMigration) {
-    keys::Words words;
-    for (std::string_view rest = line; !rest.empty();) words.emplace_back(base::cut_at(rest, ' '));
-    keys::Words sent = words;
-    if (sent[0] == "CLIENT") sent[0] = server.client_command();
-    const std::string error = server.ask(0, sent).text;
-    if (!error.starts_with("NOPERM") && !error.starts_with("ERR unknown")) continue;
-    missing.append(missing.empty() ? "" : ", ").append(words[0]);
-    if (words[0] == "CLIENT" || words[0] == "MEMORY") missing.append(" ").append(words[1]);
-    if (error.find("key") != std::string::npos) missing += " (for the keys ~q:*)";
-  }
-  server.ask(0, {"DISCARD"});
-  return missing;
 }
 
 /// Returns how many connections of other programs have last written a key.
@@ -140,8 +113,6 @@ class Surveyor {
     for (const auto& [other, earlier] : nodes_) {
       if (other != index) node.require_other_than(earlier);
     }
-    const std::string missing = missing_rights(node.keyspace());
-    if (!missing.empty()) throw keys::Error(node.server().label + " refuses " + missing);
   }
 
   void sample(size_t index, NodeConnection& node) {

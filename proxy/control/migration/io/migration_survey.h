@@ -1,4 +1,4 @@
-// The survey before a migration: which keys would move, and whether the servers allow that. It
+// The survey before a migration: which keys would move, and whether the targets take them. It
 // blocks for a few seconds at most, and changes nothing. Called by ServerCheck.
 #pragma once
 
