@@ -18,7 +18,8 @@ std::string quoted_name(std::string_view bytes) {
 }
 
 constexpr const char* kKeepTogether =
-    "Searches need all of it on one server: keep it in a pool with one shard, or drop the index";
+    "Searches need all of it on one server: set sharded_prefixes to other keys only, or drop the "
+    "index";
 
 std::string advice_for_encoded(const KeyLayout& layout, std::string_view key) {
   return fmt::format(
@@ -29,9 +30,13 @@ std::string advice_for_encoded(const KeyLayout& layout, std::string_view key) {
 
 }  // namespace
 
-bool KeyLayout::keeps_together(std::string_view) const { return has_one_node; }
+bool KeyLayout::keeps_together(std::string_view prefix) const {
+  return has_one_node || !spec.placement.may_shard(prefix);
+}
 
-bool KeyLayout::keeps(std::string_view) const { return has_one_node; }
+bool KeyLayout::keeps(std::string_view key) const {
+  return has_one_node || !spec.placement.is_sharded(key);
+}
 
 bool KeyLayout::encodes_hash(std::string_view key) const {
   const cluster::KeyPolicy policy = spec.policies.of(key);
@@ -43,7 +48,7 @@ KeyLayout layout_of(const cluster::ClusterMap& map, const cluster::Pool& pool) {
   if (pool.spec.is_quorum()) return layout;
   const std::vector<cluster::MigrationNode> nodes = cluster::ring_of(map, pool).nodes;
   layout.has_one_node = nodes.size() == 1;
-  const std::string node = layout.has_one_node ? nodes[0].name : "";
+  const std::string node = layout.has_one_node ? nodes[0].name : pool.spec.placement.default_shard;
   if (const cluster::Backend* server = cluster::server_of_node(map, pool, node))
     layout.search_server = server->spec.address;
   return layout;
@@ -98,7 +103,11 @@ std::optional<std::string> LayoutChange::start_of_listed_keys() const {
   return start;
 }
 
-bool LayoutChange::spreads_keys() const { return before.has_one_node && !after.has_one_node; }
+bool LayoutChange::spreads_keys() const {
+  const auto was_kept = [this](const std::string& prefix) { return before.keeps(prefix); };
+  return !after.has_one_node &&
+         std::ranges::any_of(after.spec.placement.sharded_prefixes, was_kept);
+}
 
 std::optional<std::string> LayoutChange::refusal_for_key(const std::string& key,
                                                          std::string_view type) const {

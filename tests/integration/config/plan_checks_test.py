@@ -157,6 +157,18 @@ class Indexes(Plans):
         self.passes()
 
     @slow
+    def test_an_index_may_stay_on_the_default_shard(self):
+        old, new = self.redis(*SEARCH), self.redis(*SEARCH)
+        self.start(old)
+        ask(old, "FT.CREATE books ON HASH PREFIX 1 book:")
+        self.wants(backends=[old.address, new.address], sharded_prefixes=["cache:"])
+        self.applied(self.a)
+        self.passes("backend", "remove", new.address)
+        self.stops(f"FT.CREATE at {new.address}", "backend", "remove", old.address)
+        self.wants(sharded_prefixes=["book:new:", "cache:"])
+        self.stops('search index "books"')
+
+    @slow
     def test_an_index_stops_the_encryption_of_its_hashes(self):
         self.start(server := self.redis(*SEARCH))
         self.wants(**ENCRYPTED)
@@ -188,6 +200,11 @@ class Indexes(Plans):
         self.stops('search index "books"', "backend", "add", new.address)
         self.stops("lacks the module ft", "backend", "replace", old.address, self.redis().address)
         self.ok(self.a.cli("backend", "replace", old.address, new.address, "--yes"))
+        self.wants(backends=[{"address": new.address, "name": old.address}, self.redis().address])
+        self.wants(sharded_prefixes=["book:"])
+        self.stops("may cover the hash")
+        self.wants(sharded_prefixes=["cache:"])
+        self.applied(self.a)
         with Resp(self.a.proxy.address()) as client:
             self.assertEqual(client.ask("FT.SEARCH", "books", "word")[0], 40)
 
