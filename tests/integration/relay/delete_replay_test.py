@@ -205,6 +205,7 @@ class Memcached(ReplayTest):
         cable.heal()
         self.wait_for_replay(proxy)
         self.assertEqual([filler.binary(GET, key)[0][0] for key in keys], [1] * 8 + [0])
+        self.assertTrue(self.misses(text, b"a"))  # another worker may have replayed, before this one has connected
         self.assertEqual(text.set(b"a", b"new"), [b"STORED"])
         self.assertEqual(direct.get([b"a"]), {b"a": b"new"})
 
