@@ -119,7 +119,7 @@ suites: deps-test build
 	@.ci/install suites
 	@failed=0; for suite in redis memcached redis_py; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py --sources build/suites || failed=1; done; \
-	for suite in applications codec finding_proxies queues quorum_queues; do QUORATE=$(CURDIR)/build/quorate \
+	for suite in applications advise codec finding_proxies queues quorum_queues; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py || failed=1; done; exit $$failed
 screenshots: deps-test $(BUILT)
 	QUORATE=$(PACKED) tests/run_integration screenshots

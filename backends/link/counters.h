@@ -69,14 +69,19 @@ enum class Failure : uint8_t {
   kClientNoscript,
   kClientExecabort,  ///< a queued command has failed, and was counted with its own kind
   kClientError,
+  // A refusal (refusals.h). Nothing has failed, and a plain server would have run the command.
+  kIncompatible,
 };
 inline constexpr auto kFailureNames = std::to_array<std::string_view>(
     {"unavailable", "timeout", "tryagain", "clusterdown", "oom", "refused", "unknown",
      "unknown_closed", "client_wrongtype", "client_denied", "client_noscript", "client_execabort",
-     "client_error"});
-static_assert(kFailureNames.size() == static_cast<size_t>(Failure::kClientError) + 1);
+     "client_error", "incompatible"});
+static_assert(kFailureNames.size() == static_cast<size_t>(Failure::kIncompatible) + 1);
 
-constexpr bool is_clients_own(Failure failure) { return failure >= Failure::kClientWrongtype; }
+constexpr bool is_fleet_failure(Failure failure) { return failure < Failure::kClientWrongtype; }
+constexpr bool is_clients_own(Failure failure) {
+  return !is_fleet_failure(failure) && failure != Failure::kIncompatible;
+}
 constexpr bool is_unknown(Failure failure) {
   return failure == Failure::kUnknown || failure == Failure::kUnknownClosed;
 }
@@ -86,12 +91,36 @@ using Failures = std::array<uint64_t, kFailureNames.size()>;  ///< by Failure
 /// Returns the failures that are the fleet's fault, unknown outcomes included.
 constexpr uint64_t fleet_failures(const Failures& failures) {
   uint64_t sum = 0;
-  for (size_t i = 0; !is_clients_own(static_cast<Failure>(i)); ++i) sum += failures[i];
+  for (size_t i = 0; is_fleet_failure(static_cast<Failure>(i)); ++i) sum += failures[i];
   return sum;
 }
 constexpr uint64_t unknown_failures(const Failures& failures) {
   return failures[static_cast<size_t>(Failure::kUnknown)] +
          failures[static_cast<size_t>(Failure::kUnknownClosed)];
+}
+
+/// Why quorate refuses a command (refusals.h). Proxies send these numbers to each other.
+enum class RefusalReason : uint8_t {
+  kCrossShard,
+  kUndeclaredKey,
+  kCrossPool,
+  kConsistency,
+  kCompression,
+  kEncryption,
+  kLeases,
+  kDatabase,
+  kAdminCommand,
+  kReservedName,
+  kLimit,
+  kUnsupported,
+};
+inline constexpr auto kRefusalReasonNames = std::to_array<std::string_view>(
+    {"cross_shard", "undeclared_key", "cross_pool", "consistency", "compression", "encryption",
+     "leases", "database", "admin_command", "reserved_name", "limit", "unsupported"});
+static_assert(kRefusalReasonNames.size() == static_cast<size_t>(RefusalReason::kUnsupported) + 1);
+
+constexpr std::string_view name_of(RefusalReason reason) {
+  return kRefusalReasonNames[static_cast<size_t>(reason)];
 }
 
 enum class CommandClass : uint8_t { kRead, kWrite, kScript, kTransaction, kBlocking, kOther };
@@ -180,6 +209,7 @@ struct PoolCounters {
   uint64_t scripts_without_keys = 0;          ///< see redis::UndeclaredKeys
   uint64_t scripts_with_undeclared_keys = 0;  ///< see redis::UndeclaredKeys
   std::array<uint64_t, kClientLimitKeys.size()> limits_reached{};  ///< by ClientLimit
+  std::array<uint64_t, kRefusalReasonNames.size()> refusals{};     ///< by RefusalReason
   uint64_t compression_input_bytes = 0;   ///< the values that clients wrote under compress_prefixes
   uint64_t compression_output_bytes = 0;  ///< the same values, as they were stored
   std::array<uint64_t, kDecodeErrorNames.size()> decode_errors{};

@@ -19,6 +19,8 @@ namespace quorate::redis {
 inline constexpr std::string_view kWorkerName = "q:proxy:";
 inline constexpr std::string_view kCopierName = "q:copier:";
 inline constexpr std::string_view kLeaderName = "q:leader:";
+/// The name of `quorate backup` and its like at a pool.
+inline constexpr std::string_view kCommandLineName = "q:cli";
 
 /// A sorted set in database 0. A member is a pool (cluster::fence_name_of), and its score is that
 /// pool's Pool::migration_fence.

@@ -96,6 +96,7 @@ std::vector<LuaToken> lua_tokens(std::string_view script) {
 
 constexpr size_t kAnalyzedBytes = 128 * limits::kKiB;
 constexpr size_t kMaxKeyCounts = 128;
+constexpr size_t kMaxKeyPrefixes = 16;
 
 /// Returns nothing unless the token names a command whose keys are exactly its first arguments.
 std::optional<uint32_t> leading_keys_of(const LuaToken& token) {
@@ -210,6 +211,11 @@ class KeyFlow {
 
   void note_assignment(size_t sign) {
     size_t value = sign + 1;
+    if (is_sequence(value, {"unpack", "(", keys_, ")"}) && ends_expression(value + 4) &&
+        !at(value + 4).is(",")) {
+      for (const std::string_view name : targets_before(sign)) given_keys_.insert(name);
+      return;
+    }
     for (auto names = targets_before(sign); !names.empty(); names.pop_back()) {
       auto end = behind_element(value, keys_);
       (end ? given_keys_ : given_others_).insert(names.back());
@@ -272,7 +278,31 @@ class KeyFlow {
   std::set<std::string_view> given_others_;  // those that get another value somewhere
 };
 
+/// Returns true if `text` has only the bytes that are usual in the name of a key.
+bool has_bytes_of_key(std::string_view text) {
+  return text.size() >= 2 && std::ranges::all_of(text, [](unsigned char c) {
+           return std::isalnum(c) != 0 ||
+                  std::string_view(":_-./{}*@#|").find(static_cast<char>(c)) !=
+                      std::string_view::npos;
+         });
+}
+
+/// Returns true if the string at `i` may begin the name of a key. REQUIRES: it has two neighbours.
+bool may_begin_key(std::span<const LuaToken> tokens, size_t i) {
+  // In a format, the rest of the key follows from the first '%' on.
+  const std::string_view text = tokens[i].text.substr(0, tokens[i].text.find('%'));
+  return tokens[i].kind == LuaToken::Kind::kString && !tokens[i - 1].is("..") &&
+         (looks_like_key(text) || (tokens[i + 1].is("..") && has_bytes_of_key(text)));
+}
+
 }  // namespace
+
+bool looks_like_key(std::string_view text) {
+  const std::string_view start = text.substr(0, 64);
+  const size_t end = start.find_first_of(":*", 1);
+  return end != start.npos && has_bytes_of_key(start.substr(0, end + 1)) &&
+         !start.substr(end).starts_with(": ") && !start.substr(end).starts_with("://");
+}
 
 ScriptAnalysis analyze_script(std::string_view script) {
   const std::vector<LuaToken> tokens = lua_tokens(script.substr(0, kAnalyzedBytes));
@@ -281,6 +311,11 @@ ScriptAnalysis analyze_script(std::string_view script) {
   for (const LuaToken& token : tokens) {
     if (analysis.key_counts.size() == kMaxKeyCounts) break;
     if (const auto count = leading_keys_of(token)) analysis.key_counts.emplace(token.text, *count);
+  }
+  for (size_t i = 1; i + 1 < tokens.size() && analysis.key_prefixes.size() < kMaxKeyPrefixes; ++i) {
+    if (may_begin_key(tokens, i))
+      analysis.key_prefixes.insert(
+          tokens[i].text.substr(0, std::min<size_t>(tokens[i].text.find('%'), 128)));
   }
   return analysis;
 }

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string_view>
 
 namespace quorate::redis {
@@ -19,7 +20,13 @@ struct ScriptAnalysis {
   /// The strings of the script that name a command whose keys are its first arguments, each with
   /// the number of these keys. Views into the script; at most 128.
   std::map<std::string_view, uint32_t> key_counts{};
+  /// The strings that may begin the name of a key, such as 'user:' in `'user:' .. id`. Views into
+  /// the script; at most 16.
+  std::set<std::string_view> key_prefixes{};
 };
+
+/// Returns true for a word such as "user:17" or "user*", and false for a sentence or for JSON.
+bool looks_like_key(std::string_view text);
 
 /// Reads at most 128 KiB. A longer script is not known to use only its KEYS.
 ScriptAnalysis analyze_script(std::string_view script);

@@ -37,6 +37,11 @@ struct ScriptKey {
   bool operator==(const ScriptKey&) const = default;
 };
 
+/// Returns true if the braces of this argument are no hash tag.
+inline bool looks_like_json(std::string_view word) {
+  return word.starts_with("{\"") || word.starts_with("[{");
+}
+
 /// Returns up to eight different keys of `script`. A plain KEYS[n] is left out.
 std::vector<ScriptKey> keys_in_script(std::string_view script);
 

@@ -19,7 +19,7 @@ groups:
 
       - alert: QuorateCommandsFail
         expr: |
-          sum by (job, pool) (rate(quorate_commands_failed_total{kind!~"client_.*"}[2m]))
+          sum by (job, pool) (rate(quorate_commands_failed_total{kind!~"client_.*|incompatible"}[2m]))
             / sum by (job, pool) (rate(quorate_commands_total[2m])) > 0.01
         for: 2m
         labels: {severity: critical}
@@ -77,6 +77,13 @@ groups:
         annotations:
           summary: 'Pool {{ $labels.pool }} cannot decode some stored values: {{ $labels.reason }}'
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDecodeErrors.md
+
+      - alert: QuorateRefusals
+        expr: max by (job, pool) (max_over_time(quorate_pool_incident{kind="refusals"}[15m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'Pool {{ $labels.pool }} refuses commands that one plain server would run'
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateRefusals.md
 
       - alert: QuorateBackendDown
         expr: count by (job, pool, backend) (quorate_backend_up == 0 unless quorate_backend_draining == 1)

@@ -58,6 +58,7 @@ struct ChangeReply {
   common::OpenEnum<CommandOutcome> outcome{};
   std::string what{};
   std::vector<std::string> consequences{};
+  std::vector<std::string> traffic{};  ///< what the change does to the commands of applications
   std::string pool{};
   std::string moves_slots_of{};
   std::optional<Awaits> awaits{};
@@ -73,7 +74,7 @@ struct ChangeReply {
   bool partly_done = false;  ///< the command has failed after its first step
   std::vector<std::string> warnings{};
 
-  JSON_FIELDS(ok, defaulted(outcome), what, consequences, omit_empty(pool),
+  JSON_FIELDS(ok, defaulted(outcome), what, consequences, omit_empty(traffic), omit_empty(pool),
               omit_empty(moves_slots_of), omit_empty(awaits), omit_empty(hides_keys),
               omit_empty(migrates), omit_empty(lacks_new_server), omit_empty(then), defaulted(text),
               omit_empty(index), omit_empty(id), omit_empty(epoch), omit_empty(partly_done),

@@ -296,6 +296,18 @@ struct PoliciesReply {
               omit_empty(compress_hashes))
 };
 
+/// One kind of command that the proxies have refused (backends/link/refusals.h).
+struct RefusalReply {
+  std::string reason{};
+  std::string command{};
+  std::string prefix{};  ///< "order:*" or a whole key; client data
+  bool client_data_hidden = false;
+  uint64_t count = 0;
+  uint64_t last_ms = 0;
+
+  JSON_FIELDS(reason, command, omit_empty(prefix), omit_empty(client_data_hidden), count, last_ms)
+};
+
 struct PoolReply {
   std::string name{};
   common::OpenEnum<cluster::Protocol> protocol{};
@@ -325,6 +337,7 @@ struct PoolReply {
   std::string power_failure{};       ///< a sentence: what one would cost
   std::vector<std::string> notes{};  ///< about settings that protect less than they seem to
   std::optional<ShardingReply> sharding{};
+  std::vector<RefusalReply> refusals{};
 
   JSON_FIELDS(name, protocol, epoch, omit_empty(ring_changes), healthy, omit_empty(listen),
               omit_empty(listen_tls), clients, timeouts, omit_empty(reads), omit_empty(discovery),
@@ -332,7 +345,8 @@ struct PoolReply {
               only_if(settings.are_agreed(), settings), omit_empty(replication), omit_empty(shards),
               omit_empty(none_waits_for), omit_empty(failovers), only_if(!shards.empty(), warnings),
               omit_empty(migration), omit_empty(last_migration), omit_empty(save),
-              omit_empty(power_failure), omit_empty(notes), omit_empty(sharding), backends)
+              omit_empty(power_failure), omit_empty(notes), omit_empty(sharding),
+              omit_empty(refusals), backends)
 };
 
 /// The members are those of member::MemberStatus, and of the map.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "backends/link/refusals.h"
 #include "backends/redis/command_names.h"
 #include "backends/wire/acl.h"
 #include "proxy/config/host_pattern.h"
@@ -76,6 +77,14 @@ std::optional<std::string> renamed_command(std::string_view text) {
            "name";
   }
   return std::nullopt;
+}
+
+std::optional<std::string> accepted_refusal(std::string_view text) {
+  if (link::AcceptedRefusal::parse(text)) return std::nullopt;
+  std::string problem =
+      "must be a reason, which a command and then a prefix may follow. The reasons are";
+  for (const std::string_view name : link::kRefusalReasonNames) problem.append(" ").append(name);
+  return problem;
 }
 
 std::optional<std::string> listed_prefix(std::string_view text) {
@@ -232,6 +241,7 @@ constexpr auto kKeysOf<P> = std::to_array<Key<P>>({
     {"password_hosts",
      &P::password_hosts,
      {.reload = Reload::kDrain, .validator = problem_with_host_pattern}},
+    {"accept_refusals", &P::accept_refusals, {.validator = accepted_refusal, .may_be_empty = true}},
     {"rename_commands",
      &P::rename_commands,
      {.validator = renamed_command,

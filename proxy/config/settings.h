@@ -140,6 +140,7 @@ struct PoolSettings {
   tls::Choice backend_tls{};
   /// Patterns (host_pattern.h) of unlisted servers that get the first backend's user and password.
   std::vector<std::string> password_hosts{};
+  std::vector<std::string> accept_refusals{};  ///< see link::AcceptedRefusal
   /// Redis only: "COMMAND NEW-NAME" for each command that the servers know by another name.
   std::vector<std::string> rename_commands{};
   Resolve resolve = Resolve::kOne;

@@ -22,6 +22,8 @@ relay::Consumed BinaryDialect::step(Session& session, const char* begin, const c
       .value = static_cast<int64_t>(relay_.pools[session.pool].plan->limits.max_value)};
   switch (wire::frame_binary_request(begin, end, limits, request_)) {
     case wire::MemcachedStatus::kComplete:
+      if (request_.loud > BinaryOpcode::kSet && request_.loud != BinaryOpcode::kGetK)
+        record_needs(session);
       if (needs_filters(session) && session.authenticated) [[unlikely]] {
         const size_t size = request_.size;
         return {dispatch_slow_path(session, begin), size};

@@ -24,7 +24,9 @@ class BinaryDialect final : public CommonDialect<BinaryDialect, wire::BinaryRequ
 
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   relay::CommandFacts describe(const Session&, uint64_t) const override {
-    return facts_of_request(request_);
+    relay::CommandFacts facts = facts_of_request(request_);
+    facts.needs_nothing = needs_nothing();
+    return facts;
   }
   relay::CommandText text_of(std::string_view start) const override {
     return text_of_packet(start);

@@ -10,6 +10,7 @@
 #include "consensus/base/release.h"
 #include "proxy/memcached/codec/codec_filter.h"
 #include "proxy/memcached/deletes/delete_filter.h"
+#include "proxy/memcached/request_facts.h"
 #include "proxy/memcached/shards/cache_replicas.h"
 #include "proxy/relay/core.h"
 
@@ -73,6 +74,19 @@ class CommonDialect : public relay::Dialect {
     if (codec_.is_needed(session)) return derived().filter(session, frame);
     return check_deletes(session, [&] { return derived().dispatch(session, frame); });
   }
+  /// Adds the request to the Workload, unless it works on every key.
+  [[gnu::noinline]] void record_needs(const Session& session) {
+    if (needs_nothing() || !session.is_application()) return;
+    const bool needs_plain = !refused_by_codec(request_, cluster::Feature::kCompress).empty();
+    const relay::Needs needs =
+        relay::need::kNoEncryption | (needs_plain ? relay::need::kNoCompression : 0);
+    const relay::CommandFacts facts = describe(session, 0);
+    relay::Workload& workload = relay_.pools.of_key(session, facts.key).workload;
+    workload.add(workload.begin_call(), {facts.name, needs}, relay::pattern_of(facts.key));
+  }
+  bool needs_nothing() const {
+    return refused_by_codec(request_, cluster::Feature::kEncrypt).empty();
+  }
   /// Calls `send` through the DeleteFilter.
   template <class Send>
   relay::DispatchResult check_deletes(Session& session, Send send) {
@@ -85,6 +99,7 @@ class CommonDialect : public relay::Dialect {
   /// collected, and any other value streams to its server.
   relay::DispatchResult begin_value(Session& session, const char* frame,
                                     const LargeInput::Scanner& value, bool is_listed) {
+    record_needs(session);
     relay::DispatchResult progress = session::Wait::kAnswered;
     if (is_listed) {
       const auto exceeded = relay_.values.limit_for(

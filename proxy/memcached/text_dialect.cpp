@@ -25,6 +25,8 @@ relay::Consumed TextDialect::step(Session& session, const char* begin, const cha
       .value = static_cast<int64_t>(relay_.pools[session.pool].plan->limits.max_value)};
   switch (wire::frame_text_request(begin, end, limits, request_)) {
     case wire::MemcachedStatus::kComplete:
+      if (request_.verb > TextVerb::kSet && request_.verb != TextVerb::kMetaGet)
+        record_needs(session);
       if (needs_filters(session)) [[unlikely]] {
         const size_t size = request_.size;
         return {dispatch_slow_path(session, begin), size};
@@ -264,14 +266,14 @@ DispatchResult TextDialect::filter(Session& session, const char* frame,
     case TextVerb::kDump: return dumps_.begin(session, request_);
     case TextVerb::kVersion: return to_any(session, frame);
     case TextVerb::kQuit: session.closing = true; return kDone;
-    case TextVerb::kShutdown:
-    case TextVerb::kWatch: return replies_.finish(session, wire::admin_refusal(request_));
+    case TextVerb::kShutdown: return replies_.finish(session, wire::admin_refusal(request_));
+    case TextVerb::kWatch: return refuse_admin_command(session, frame);
     case TextVerb::kRawDump:
       return may_operate(session) ? dumps_.begin(session, request_)
-                                  : replies_.finish(session, wire::admin_refusal(request_));
+                                  : refuse_admin_command(session, frame);
     case TextVerb::kAdmin:
       if (may_operate(session)) return to_all(session, frame);
-      return request_.noreply ? kDone : replies_.finish(session, wire::admin_refusal(request_));
+      return request_.noreply ? kDone : refuse_admin_command(session, frame);
     case TextVerb::kMetaGet:
     case TextVerb::kMetaSet:
     case TextVerb::kMetaDelete:
@@ -280,6 +282,15 @@ DispatchResult TextDialect::filter(Session& session, const char* frame,
     case TextVerb::kUnknown: return replies_.finish(session, "ERROR");
     default: return to_owner(session, frame);
   }
+}
+
+[[gnu::noinline]] DispatchResult TextDialect::refuse_admin_command(Session& session,
+                                                                   const char* frame) {
+  relay_.tracer.on_command(session, {frame, request_.size});
+  relay_.meter.expect_refusal(request_.verb == TextVerb::kWatch
+                                  ? link::RefusalReason::kUnsupported
+                                  : link::RefusalReason::kAdminCommand);
+  return replies_.finish(session, wire::admin_refusal(request_));
 }
 
 DispatchResult TextDialect::to_owner(Session& session, const char* frame) {

@@ -26,7 +26,9 @@ class TextDialect final : public CommonDialect<TextDialect, wire::TextRequest> {
 
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   relay::CommandFacts describe(const Session&, uint64_t choice) const override {
-    return facts_of_request(request_, choice);
+    relay::CommandFacts facts = facts_of_request(request_, choice);
+    facts.needs_nothing = needs_nothing();
+    return facts;
   }
   relay::CommandText text_of(std::string_view start) const override { return text_of_line(start); }
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
@@ -60,6 +62,7 @@ class TextDialect final : public CommonDialect<TextDialect, wire::TextRequest> {
   DispatchResult filter(Session& session, const char* frame,
                         std::optional<link::ClientLimit> exceeded = {});
   std::span<const std::string_view> keys() const { return request_.keys; }
+  DispatchResult refuse_admin_command(Session& session, const char* frame);
   DispatchResult refuse(Session& session, const link::Backend& backend) {
     return replies_.refuse(session, backend, request_.noreply);
   }

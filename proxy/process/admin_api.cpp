@@ -167,10 +167,16 @@ void agreed_pools(const Call& call) {
   call.respond(toml ? text(200, std::move(*toml)) : text(404, "the cluster has no such pool\n"));
 }
 
+HttpResponse needs_token() { return text(401, "needs the token: Authorization: Bearer …\n"); }
+
+void workload_route(const Call& call) {
+  if (!call.has_token()) return call.respond(needs_token());
+  call.pages.encoded_workload(call.send_as("application/octet-stream"));
+}
+
 template <auto page>
 void for_token_only(const Call& call) {
-  call.respond(call.has_token() ? text(200, (call.pages.*page)())
-                                : text(401, "needs the token: Authorization: Bearer …\n"));
+  call.respond(call.has_token() ? text(200, (call.pages.*page)()) : needs_token());
 }
 
 void change(const Call& call) { call.changes.change(call.request.body, as_json(call.respond)); }
@@ -298,6 +304,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/config", for_token_only<&AdminPages::configuration>, kTakesToken},
     {"GET", "/api/v1/limits", for_token_only<&AdminPages::limits>, kTakesToken},
     {"GET", "/api/v1/map", for_token_only<&AdminPages::encoded_map>, kTakesToken},
+    {"GET", "/api/v1/workload", workload_route, kTakesToken},
     {"GET", "/api/v1/drills", list_reports},
     {"GET", "/api/v1/drills/*", report_as_json, kTakesToken},
     {"GET", "/drills/*", report_as_page, kTakesToken},

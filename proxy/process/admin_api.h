@@ -21,6 +21,7 @@
 //   GET  /api/v1/export    the agreed pools as TOML; ?pool= selects one
 //   GET  /api/v1/config    the running configuration as TOML, without secrets; needs the token
 //   GET  /api/v1/map       the encoded cluster map, for `quorate apply`; needs the token
+//   GET  /api/v1/workload  the encoded workload, for `quorate advise` and `apply`; likewise
 //   GET  /api/v1/limits    the limits of the process and its machine, as text; needs the token
 //   POST /api/v1/change    runs an operator's command (control/changes/operator_request.h);
 //                          503 means no leader, 504 an unknown outcome

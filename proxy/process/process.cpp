@@ -108,7 +108,7 @@ Process::Process(RunOptions options)
       discoverer_(&loop_, buffer_, [this](const std::string& pool) { on_found(pool); }),
       resolver_(&loop_, settings_, topology_),
       incident_tracker_({settings_, options_.config_file, facts_, topology_, discoverer_, resolver_,
-                         quorum_controller_, faults_.active(), timeline_, fleet_},
+                         quorum_controller_, faults_.active(), timeline_, fleet_, workload_},
                         [this](cluster::PoolSerial pool, uint64_t number) {
                           return shards_.losses().lost_keys(pool, number);
                         }),
@@ -127,12 +127,12 @@ Process::Process(RunOptions options)
       drills_({&loop_, phase_, settings_, topology_, faults_, timeline_, workers_, queries_,
                [this] { publish_plan(); }}),
       changes_({&loop_, phase_, settings_, facts_, topology_, resolver_,
-                quorum_controller_.admission(), busy_scripts_,
+                quorum_controller_.admission(), busy_scripts_, workload_,
                 [this] { return upgrader_.refusal_for_changes(); }}),
       pages_({phase_, settings_, facts_, topology_, fault_distributor_, health_checker_.health(),
               discoverer_, quorum_controller_.admission(), quorum_controller_.copy_alarms(),
               incident_tracker_, shards_.progress(), admin_access_, drills_.agent(), stats_, fleet_,
-              listeners_, membership_.clock_sync()},
+              workload_, listeners_, membership_.clock_sync()},
              queries_, [this] { readiness_.update(); }),
       admin_api_(make_admin_api({admin_port_, admin_access_, audit_log_, pages_, topology_,
                                  queries_, changes_, drills_, reloader_, upgrader_})),
@@ -203,6 +203,7 @@ void Process::list_components() {
       settings_, topology_, workers_, queries_,
       [this] { return !takeover_.is_taking_over() && membership_.handover().owns_data_dir(); }});
   components_.add(memory_monitor_);
+  components_.add(workload_);
   components_.add(fleet_);
   components_.add(membership_);  // once it is closed, no map and no answer reaches the rest
   components_.add(pages_);

@@ -42,6 +42,7 @@
 #include "proxy/control/quorum/io/quorum_controller.h"
 #include "proxy/control/scripts/io/busy_script_tracker.h"
 #include "proxy/control/shards/io/shard_service.h"
+#include "proxy/control/workload/io/workload_monitor.h"
 #include "proxy/drill/api/io/drill_service.h"
 #include "proxy/process/admin_api.h"
 #include "proxy/process/admin_port.h"
@@ -144,6 +145,8 @@ class Process {
   MemoryMonitor memory_monitor_;
   control::StatsCollector stats_;
   control::FleetMonitor fleet_{&loop_, buffer_, facts_, topology_, stats_};
+  control::WorkloadMonitor workload_{
+      {settings_, facts_, topology_, queries_, fleet_}, &loop_, [this] { return owns_data_dir(); }};
   control::FaultTracker faults_;
   control::FaultDistributor fault_distributor_;
   control::Discoverer discoverer_;

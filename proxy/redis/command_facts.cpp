@@ -9,6 +9,7 @@
 #include "backends/wire/redis_commands.h"
 #include "backends/wire/resp_request.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/workload/command_needs.h"
 
 namespace quorate::redis {
 
@@ -88,6 +89,8 @@ relay::CommandFacts facts_of_command(std::span<const std::string_view> arguments
                             .command_class = class_for_stats(*lookup.spec)};
   const wire::KeyWalk keys(*lookup.spec, arguments);
   if (keys.empty()) return facts;
+  facts.needs_nothing =
+      lookup.error == wire::CommandError::kNone && needs_nothing(lookup.spec->id, arguments);
   facts.key_count = static_cast<uint32_t>(keys.size());
   auto chosen = keys.begin();
   for (uint64_t left = choice % facts.key_count; left > 0; --left) ++chosen;

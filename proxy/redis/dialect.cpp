@@ -42,6 +42,8 @@ RedisDialect::RedisDialect(Core& relay)
                               {.is_write = !spec.flags.has(CommandFlag::kReadonly),
                                .detail = session.database,
                                .wrong_types = form.wrong_types});
+      if (!needs_nothing(spec.id, request_.arguments))
+        shared_.workload.record_lone_key({session, spec, request_.arguments, raw});
       return true;
     }
   }

@@ -201,7 +201,7 @@ class RedisDialect final : public relay::Dialect {
   ShardRetries retries_{relay_};
   JoinedReplies joined_{relay_, data_.scans, connection_.info, connection_.exec_replies};
   LargeCommands large_{{relay_, shared_.replies, shared_.databases, shared_.users, data_.split,
-                        filters_.write_filter}};
+                        filters_.write_filter, shared_.workload}};
   Router router_{{relay_, shared_, data_, blocking_, connection_}};
   QuorumRouter quorum_router_{{relay_, shared_.replies, quorum_commands_, quorum_transactions_,
                                quorum_scripts_, quorum_blocking_, router_}};

@@ -140,16 +140,20 @@ DispatchResult Dispatcher::dispatch(const Command& command) {
     }
   }
   if (session.user == nullptr && shared_.users.needs_named_user(command)) [[unlikely]] {
-    return shared_.replies.refuse_and_abort(session, no_permission(command.spec));
+    return shared_.replies.refuse_admin_command(command);
   }
   const auto filter = [&] {
     return filters_.listener_chain.run(
         session.listener_pool, command,
         [this](const Command& passed) { return dispatch_in_pool(passed); });
   };
-  if (concerns_audit(command.spec.id)) [[unlikely]]
-    return dispatch_with_audit(relay_, command, filter);
-  return filter();
+  if (session.transaction == nullptr && needs_nothing(command.spec.id, command.arguments))
+    return filter();
+  WorkloadRecorder::before_dispatch(command);
+  const DispatchResult progress =
+      concerns_audit(command.spec.id) ? dispatch_with_audit(relay_, command, filter) : filter();
+  if (progress.is_done()) shared_.workload.record(command);
+  return progress;
 }
 
 DispatchResult Dispatcher::dispatch_unlisted(Session& session, wire::CommandLookup lookup,

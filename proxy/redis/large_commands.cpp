@@ -146,6 +146,7 @@ void LargeCommands::upload(const Command& command, link::Link& link) {
                         .detail = session.database,
                         .runs_script = runs_script(command.spec)});
   if (session.restricted) write_filter_.on_upload(command, slot);
+  workload_.record_start(command);
   // Other commands may have further keys in the bytes that are still to come.
   if (link.is_lent() && command.spec.single_key != 0) {
     link.pendings().back().needs_no_acks =

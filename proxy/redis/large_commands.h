@@ -14,6 +14,7 @@
 #include "proxy/redis/data/databases.h"
 #include "proxy/redis/data/split_commands.h"
 #include "proxy/redis/near_cache/write_filter.h"
+#include "proxy/redis/workload/workload_recorder.h"
 
 namespace quorate::redis {
 
@@ -24,6 +25,7 @@ struct LargeCommandsDependencies {
   Users& users_;
   SplitCommands& split_;
   WriteFilter& write_filter_;
+  WorkloadRecorder& workload_;
 };
 
 class LargeCommands : LargeCommandsDependencies {

@@ -118,7 +118,7 @@ DispatchResult Router::route_admin(const Command& command) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   const Arguments arguments = command.arguments;
-  if (session.user == nullptr) return shared_.replies.refuse(session, no_permission(spec));
+  if (session.user == nullptr) return shared_.replies.refuse_admin_command(command);
   if (wire::is_denied_to_all(spec)) {
     return shared_.replies.refuse(
         session, "ERR '" + std::string(spec.name) + "' is not possible through quorate");

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "backends/link/refusals.h"
+#include "consensus/base/text.h"
 #include "proxy/relay/tracer.h"
 
 namespace quorate::relay {
@@ -110,6 +112,13 @@ void Meter::describe(Session& session, Stopwatch& stopwatch) {
   if (session.is_canary || facts.key.starts_with("~q:")) return;
   sample->key_count = facts.key_count;
   sample->set_key(facts.key);
+  if (!facts.needs_nothing || facts.key_count == 0 || !session.is_application() ||
+      session.transaction != nullptr) {
+    return;
+  }
+  Workload& workload = pools_.of_key(session, facts.key).workload;
+  workload.begin_call(sample->weight);
+  workload.row_of(workload.rows_of({facts.name}), pattern_of(facts.key)).count += sample->weight;
 }
 
 void Meter::on_upload(Session& session, size_t count) {
@@ -124,10 +133,42 @@ void Meter::on_upload(Session& session, size_t count) {
 
 void Meter::judge_error(Session& session, uint32_t slot, std::string_view reply,
                         bool is_from_script) {
-  if (const auto failure = link::failure_of_reply(session.flavor, reply)) {
-    const bool blames_fleet = is_from_script && !link::is_clients_own(*failure);
-    count_failure(session, slot, blames_fleet ? Failure::kClientError : *failure);
+  auto failure = link::failure_of_reply(session.flavor, reply);
+  if (!failure) return;
+  if (is_from_script && link::is_fleet_failure(*failure)) failure = Failure::kClientError;
+  auto reason = std::exchange(expected_refusal_, std::nullopt);
+  if (!reason && (failure == Failure::kClientError || failure == Failure::kClientDenied ||
+                  failure == Failure::kClientExecabort || failure == Failure::kRefused)) {
+    reason = link::refusal_in(reply, pools_[session.listener_pool].plan->limits.max_value);
   }
+  const bool is_incompatible = reason && count_refusal(session, slot, *reason);
+  count_failure(session, slot, is_incompatible ? Failure::kIncompatible : *failure);
+}
+
+void Meter::judge_elements(Session& session, uint32_t slot, std::string_view reply) {
+  if (!reply.starts_with('*')) return;
+  if (const auto reason = link::inner_refusal_in(reply)) count_refusal(session, slot, *reason);
+}
+
+bool Meter::count_refusal(Session& session, uint32_t slot, link::RefusalReason reason) {
+  if (!session.is_application()) return false;
+  const session::CommandTrace* trace = Tracer::trace_of(session, slot);
+  CommandText text{.name = {"other"}};
+  if (trace != nullptr) text = dialects_.of(session).text_of({trace->bytes.data(), trace->size});
+  if (trace != nullptr && trace->key.size != 0) text.key = trace->key.view();
+  std::string command =
+      base::lower(text.name[0] + (text.name.size() > 1 ? "|" + text.name[1] : ""));
+  if (command.ends_with("subscribe") && !text.arguments.empty()) text.key = text.arguments.front();
+  // The remedy is a setting of the pool that has the key.
+  PoolRuntime& pool = text.key && reason != link::RefusalReason::kCrossPool
+                          ? pools_.of_key(session, *text.key)
+                          : pools_[session.listener_pool];
+  // A byzantine pool refuses any word, also a password that was typed in the wrong place.
+  if (!text.is_known && pool.plan->distrusts_backends()) return false;
+  ++pool.counters.refusals[static_cast<size_t>(reason)];
+  pool.workload.add(pool.workload.begin_call(0), {command, 0, reason},
+                    text.key ? pattern_of(*text.key) : KeyPatternView());
+  return !link::is_capability_probe(command, text.key.value_or(""));
 }
 
 void Meter::count_failure(Session& session, uint32_t slot, Failure failure) {
@@ -260,6 +301,16 @@ void Meter::set_due(Session& session) {
 std::vector<Sample> Meter::take_samples() {
   pools_.for_each([this](PoolRuntime& pool) { pool.sampler.on_time(turn_.now()); });
   return std::exchange(samples_, {});
+}
+
+Workloads Meter::take_workloads() {
+  Workloads all;
+  pools_.for_each([&](PoolRuntime& pool) {
+    pool.workload.share_memory(pools_.plan().pools.size());
+    Workload counts = pool.workload.take_counts();
+    if (!counts.kinds().empty()) all.emplace(pool.plan->name, std::move(counts));
+  });
+  return all;
 }
 
 void Meter::watch(uint64_t drill) {

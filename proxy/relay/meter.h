@@ -9,11 +9,13 @@
 //   waited kClientPause or longer is recorded for certain, once per kClientPause and client. Such a
 //   command counts once, even if it is a sample; so the histograms stay true.
 // - During a drill every command has a stopwatch, for TrafficRecorder.
+// - The pool's Workload gets each refusal, and the samples of the commands that need nothing.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -58,9 +60,14 @@ class Meter {
   /// The slot's hooks hear of each failure that is counted.
   [[gnu::always_inline]] void judge(Session& session, uint32_t slot, std::string_view reply,
                                     bool is_from_script = false) {
-    if (link::may_be_error(session.flavor, reply)) [[unlikely]]
+    if (link::may_be_error(session.flavor, reply)) [[unlikely]] {
       judge_error(session, slot, reply, is_from_script);
+    } else if (is_from_script) [[unlikely]] {
+      judge_elements(session, slot, reply);
+    }
   }
+  /// Makes the next error a refusal, although it has the words of a server.
+  void expect_refusal(link::RefusalReason reason) { expected_refusal_ = reason; }
   /// Notes `count` bytes that were just added to `slot`.
   [[gnu::always_inline]] void on_filled(Session& session, uint32_t slot, size_t count) {
     if (turn_.now() >= session.timing.due) [[unlikely]]
@@ -77,6 +84,8 @@ class Meter {
 
   /// Returns the samples since the previous call, which should come each second.
   std::vector<Sample> take_samples();
+  /// Returns the commands since the previous call.
+  Workloads take_workloads();
   /// Begins or continues the count for a drill. take_recorded() follows, after note_waiting() for
   /// each session.
   void watch(uint64_t drill);
@@ -97,6 +106,9 @@ class Meter {
   void on_overlap(Session& session);
   void describe(Session& session, session::Stopwatch& stopwatch);
   void judge_error(Session& session, uint32_t slot, std::string_view reply, bool is_from_script);
+  void judge_elements(Session& session, uint32_t slot, std::string_view reply);
+  /// Returns false for a probe, and for a client that is no application.
+  bool count_refusal(Session& session, uint32_t slot, link::RefusalReason reason);
   void count_failure(Session& session, uint32_t slot, link::Failure failure);
   void look_at_reply(Session& session, uint32_t slot, size_t count);
   /// Records the command in `slot`, which was just answered, if it has seen a pause.
@@ -118,6 +130,7 @@ class Meter {
   std::vector<Sample> samples_;
   std::vector<std::unique_ptr<session::Stopwatches>> spare_queues_;
   TrafficRecorder recorder_;
+  std::optional<link::RefusalReason> expected_refusal_;
 };
 
 }  // namespace quorate::relay

@@ -11,6 +11,7 @@
 #include "backends/wire/resp_request.h"
 #include "proxy/relay/sampler.h"
 #include "proxy/relay/shared/serving_plan.h"
+#include "proxy/relay/workload/workload.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {
@@ -24,6 +25,7 @@ struct PoolRuntime {
   /// No command of this worker that is still open is older than this Rollout::epoch.
   uint64_t adopted_epoch = 0;
   bool is_gone = false;  ///< the next plan with this id has another pool
+  Workload workload;     ///< the control thread takes its counts each second
 };
 
 class Pools {
@@ -45,6 +47,12 @@ class Pools {
   const std::shared_ptr<const ServingPlan>& shared_plan() const { return plan_; }
   /// REQUIRES: a plan has had this pool. A pool that was removed keeps its last PoolPlan.
   PoolRuntime& operator[](cluster::PoolId id) const { return *runtimes_[id]; }
+  /// Returns the pool that has the key, by the prefix rules of the session's pool.
+  PoolRuntime& of_key(const session::Session& session, std::string_view key) const {
+    PoolRuntime& own = *runtimes_[session.listener_pool];
+    const PrefixPlan* rule = cluster::rule_for(own.plan->prefixes, key);
+    return rule != nullptr ? *runtimes_[rule->target_pool] : own;
+  }
 
   /// Returns the previous plan, or nullptr. Each pool keeps its old PoolPlan until update().
   std::shared_ptr<const ServingPlan> adopt(std::shared_ptr<const ServingPlan> plan) {
@@ -63,6 +71,7 @@ class Pools {
   void forget(cluster::PoolId id) {
     PoolRuntime& runtime = *runtimes_[id];
     gone_.add(std::exchange(runtime.counters, {}));
+    runtime.workload.clear_rows();
     auto rest = std::make_shared<PoolPlan>(*runtime.plan);
     rest->replica_table = nullptr;
     rest->users = nullptr;

@@ -111,13 +111,21 @@ CommandTrace& Tracer::begin(Session& session, uint32_t slot, base::Instant arriv
   trace.sent = sent;
   trace.failure.reset();
   trace.has_backend = trace.awaited_acks = trace.has_ended = false;
-  trace.size = 0;
+  trace.size = trace.key.size = 0;
   return trace;
 }
 
 void Tracer::on_command(Session& session, std::string_view command) {
   CommandTrace& trace = begin(session, session.slots.next(), session.timing.since, turn_.now());
   trace.size = static_cast<uint8_t>(command.copy(trace.bytes.data(), trace.bytes.size()));
+}
+
+void Tracer::note_key(Session& session, std::string_view key) {
+  if (CommandTrace* trace = find_trace(session, session.slots.next())) trace->key.assign(key);
+}
+
+const CommandTrace* Tracer::trace_of(const Session& session, uint32_t slot) {
+  return find_trace(session, slot);
 }
 
 void Tracer::restart(Session& session, uint32_t slot) {

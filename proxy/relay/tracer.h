@@ -56,6 +56,10 @@ class Tracer : TracerDependencies {
   }
   /// Traces the command that will open the session's next slot. More input may follow the command.
   void on_command(Session& session, std::string_view command);
+  /// Names the key for which the command of on_command() may be refused.
+  static void note_key(Session& session, std::string_view key);
+  /// Returns nullptr if the command in `slot` has no trace.
+  static const session::CommandTrace* trace_of(const Session& session, uint32_t slot);
   /// These two surround the dispatch after a wait. `first` is the next slot before that dispatch.
   void before_resuming(Session& session) { restart(session, session.slots.next()); }
   void after_resuming(Session& session, uint32_t first);

@@ -20,7 +20,7 @@ void TrafficRecorder::on_command(const session::Session& session,
   if (waited) pool.seen.latency.record(wait);
   pool.seen.longest_us = std::max(pool.seen.longest_us, link::whole_us(wait));
 
-  const bool has_failed = failure && !link::is_clients_own(*failure);
+  const bool has_failed = failure && link::is_fleet_failure(*failure);
   if (!has_failed && wait < kClientPause) return;
   AffectedClient& client = client_of(pool, session);
   if (has_failed) ++(link::is_unknown(*failure) ? client.unknown : client.errors);

@@ -10,6 +10,7 @@
 
 #include "backends/link/counters.h"
 #include "consensus/base/time.h"
+#include "proxy/session/key_start.h"
 
 namespace quorate::session {
 
@@ -28,6 +29,7 @@ struct CommandTrace {
   bool awaited_acks = false;
   bool has_ended = true;
   uint8_t size = 0;                ///< 0 while the bytes are only on a link
+  KeyStart key;                    ///< see Tracer::note_key()
   std::array<char, kBytes> bytes;  ///< `size` bytes; later commands may follow a short command
 };
 

@@ -18,6 +18,7 @@
 
 #include "backends/link/channel.h"
 #include "backends/link/link.h"
+#include "backends/redis/connection_names.h"
 #include "backends/redis/quorum/quorum_command.h"
 #include "backends/redis/script_call.h"
 #include "backends/wire/acl.h"
@@ -110,6 +111,7 @@ struct Transaction {
   uint32_t first_slot = 0;        ///< the slot of MULTI
   base::Reservation reservation;  ///< for the copies that EXEC makes of the queued commands
   std::optional<uint32_t> pool;   ///< with Session::routes_keys: the pool of its first command
+  FirstKey first_key;
   std::string_view abort_reason;  ///< a constant; set if the proxy has dropped the commands
 
   /// Returns the size of the commands that are queued in the proxy.
@@ -304,6 +306,12 @@ struct Session : link::Channel, SlowPathFlags {
   ClientDetails& own_details() {
     if (details == nullptr) details = std::make_unique<ClientDetails>();
     return *details;
+  }
+
+  /// Returns false before the login, and for quorate's own clients: drills, backups and the like.
+  bool is_application() const {
+    return authenticated && !is_canary && !is_raw &&
+           (details == nullptr || details->name != redis::kCommandLineName);
   }
 
   std::string_view user_name() const {

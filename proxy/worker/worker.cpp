@@ -320,6 +320,10 @@ void Worker::report_samples(std::function<void(std::vector<relay::Sample>)> answ
   post_event([this, answer = std::move(answer)] { answer(core_.meter.take_samples()); });
 }
 
+void Worker::report_workloads(std::function<void(relay::Workloads)> answer) {
+  post_event([this, answer = std::move(answer)] { answer(core_.meter.take_workloads()); });
+}
+
 void Worker::report_recorded(uint64_t drill, std::function<void(relay::RecordedPools)> answer) {
   mailbox_.post(
       [this, drill, answer = std::move(answer)] { answer(relay_.record_traffic(drill, now())); });

@@ -2,6 +2,7 @@
 returns an empty string for success."""
 
 import re
+import shutil
 import unittest
 from pathlib import Path
 
@@ -34,6 +35,20 @@ WORDS_OF_REPLIES = {
     "password",  # AUTH
     r"paused now\n",  # the end of an answer of the admin port, which is no error
 }
+
+# These errors of the data path are no refusals (backends/link/refusals.h).
+NO_REFUSALS = "|".join(
+    [
+        # Something has failed, or has an incident of its own.
+        "backend|no room|was executed|not executed|cannot decode|has not queued|mac_key|cannot be converted|an observer",
+        # The rest of these texts decides.
+        "values under $|begin with '$",
+        # quorate's own commands.
+        "QUORATE|'quorate'|a drill's|a lock|[Ss]entinel",
+        # A server makes the same error from pieces, or from Redis 7.2 on.
+        "out of range|wrong number of arg|Unrecognized option",
+    ]
+)
 
 LITERAL = r'"((?:[^"\\\n]|\\.)*)"'
 SEARCH = r"(?:\.|->)(?:r?find|starts_with|ends_with|contains)\(\s*"
@@ -107,6 +122,29 @@ class Errors(unittest.TestCase):
                 and not all(part in product for part in re.split(r"\*|\{\}", words))
             ],
             [],
+        )
+
+    def test_each_error_of_the_data_path_is_a_refusal_or_one_of_redis(self):
+        table = "backends/link/refusals.cpp"
+        phrases = re.findall(rf"\{{k\w+, {LITERAL}", SOURCES[table])
+        redis = Path(shutil.which("redis-server")).read_text("latin-1")
+        texts = {
+            text.removesuffix(r"\r\n")
+            for name, code in SOURCES.items()
+            if re.match("proxy/(redis|relay|quorum)/|backends/redis/", name)
+            for text in re.findall(
+                r'"-?(?:ERR|CROSSSLOT|NOPERM) ((?:[^"\\\n]|\\.){20,})"', re.sub(r'"\n\s*"', "", code)
+            )
+        }
+        self.assertGreater(len(texts), 100)
+        self.assertEqual(
+            [
+                text
+                for text in sorted(texts)
+                if not (any(one in text for one in phrases) or text in redis or re.search(NO_REFUSALS, text))
+            ],
+            [],
+            f"add its words to {table}, or to NO_REFUSALS",
         )
 
     def test_no_public_function_returns_an_empty_string_for_success(self):

@@ -19,7 +19,7 @@ LAYERS = """
 
 # The same for the subfolders of proxy/control. The files at its top come before all of them.
 CONTROL_LAYERS = """
-    io timeline plan faults metrics fleet deletes orphans persistence migration rollout changes apply release
+    io timeline plan faults metrics fleet deletes orphans persistence migration rollout changes apply workload release
     scripts discovery health inspection quorum shards incidents api
 """.split()
 

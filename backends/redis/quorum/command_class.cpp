@@ -4,6 +4,8 @@
 #include <array>
 
 #include "backends/redis/costly_commands.h"
+#include "backends/redis/quorum/quorum_command.h"
+#include "backends/wire/key_walk.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/consistency.h"
 
@@ -148,6 +150,24 @@ std::optional<std::string> classify_call(const wire::CommandSpec& spec,
     default: break;
   }
   return std::nullopt;
+}
+
+bool is_served_by_quorum(const wire::CommandSpec& spec, std::span<const std::string_view> args,
+                         bool in_transaction) {
+  QuorumClass quorum_class = class_of(spec);
+  if (quorum_class == QuorumClass::kSplit) return true;
+  if (quorum_class == QuorumClass::kLocal || quorum_class == QuorumClass::kKeyspace)
+    return !in_transaction;
+  const wire::KeyWalk keys(spec, args);
+  if (args.size() + 3 > acceptor::kMaxArguments || keys.size() > kMaxKeys) return false;
+  if (spec.id == RedisCommand::kMset || (moves_between_keys(spec.id) && !in_transaction))
+    return true;
+  if (quorum_class == QuorumClass::kUnsupported || quorum_class == QuorumClass::kTransaction)
+    return false;
+  for (const wire::KeyPosition key : keys) {
+    if (args[key.index] != args[keys.front()]) return false;
+  }
+  return !classify_call(spec, args, {}, in_transaction, quorum_class);
 }
 
 }  // namespace quorate::redis

@@ -46,4 +46,9 @@ std::optional<std::string> classify_call(const wire::CommandSpec& spec,
                                          std::string_view pool, bool in_transaction,
                                          QuorumClass& quorum_class);
 
+/// Returns false if QuorumCommand or the router refuses the command for the pool's consistency.
+/// Copies nothing. Scripts, messages and the commands that steer a transaction do not come here.
+bool is_served_by_quorum(const wire::CommandSpec& spec, std::span<const std::string_view> args,
+                         bool in_transaction);
+
 }  // namespace quorate::redis

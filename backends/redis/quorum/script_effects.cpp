@@ -18,17 +18,8 @@ bool names_publish(std::string_view word) {
 
 }  // namespace
 
-// The text of the script gives only a guess. A wrong guess is safe: run.lua undoes a script that
-// touches another one of its KEYS.
-std::optional<std::string_view> key_of_script(std::string_view body,
-                                              std::span<const std::string_view> keys,
-                                              std::span<const std::string_view> args) {
-  const auto is_first = [&](std::string_view key) { return key == keys.front(); };
-  if (!keys.empty() && std::ranges::all_of(keys, is_first)) return keys.front();
+std::set<size_t> channels_of_script(std::string_view body) {
   std::string text = base::lower(body);
-  if (text.find("publish") == std::string::npos && std::ranges::none_of(args, names_publish)) {
-    return std::nullopt;
-  }
   std::erase_if(text, [](char c) { return base::is_space(c) || c == '\'' || c == '"'; });
   constexpr std::string_view kCall = "publish,keys[";
   std::set<size_t> channels;
@@ -36,6 +27,21 @@ std::optional<std::string_view> key_of_script(std::string_view body,
     const std::string_view index = std::string_view(text).substr(at + kCall.size(), 5);
     channels.insert(base::parse_integer<size_t>(index.substr(0, index.find(']'))).value_or(0));
   }
+  return channels;
+}
+
+// The text of the script gives only a guess. A wrong guess is safe: run.lua undoes a script that
+// touches another one of its KEYS.
+std::optional<std::string_view> key_of_script(std::string_view body,
+                                              std::span<const std::string_view> keys,
+                                              std::span<const std::string_view> args) {
+  const auto is_first = [&](std::string_view key) { return key == keys.front(); };
+  if (!keys.empty() && std::ranges::all_of(keys, is_first)) return keys.front();
+  if (base::lower(body).find("publish") == std::string::npos &&
+      std::ranges::none_of(args, names_publish)) {
+    return std::nullopt;
+  }
+  const std::set<size_t> channels = channels_of_script(body);
   for (size_t i = 0; i < keys.size(); ++i) {
     if (!channels.contains(i + 1)) return keys[i];
   }

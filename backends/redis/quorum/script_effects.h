@@ -9,6 +9,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <span>
 #include <string_view>
 
@@ -16,6 +17,9 @@ namespace quorate::redis {
 
 /// Stands in for the key of a script or transaction that only publishes. It never holds a value.
 inline constexpr std::string_view kNoKey = "~q:none";
+
+/// Returns the indexes, from 1, of the KEYS to which the text publishes.
+std::set<size_t> channels_of_script(std::string_view body);
 
 /// Returns the one key that a script may touch; its other KEYS can only be channels. Returns
 /// nothing if KEYS are not exactly one key, and neither `body` nor `args` mention PUBLISH.

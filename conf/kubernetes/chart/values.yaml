@@ -110,6 +110,8 @@ upgrade:
   allowKeyLoss: false
   # Accepts the end of an encryption.
   allowPlaintext: false
+  # Accepts that the pool then refuses commands which applications send.
+  allowRefusals: false
   # How long commands may wait at the end of a migration. 0 = 500; at most half of the pool's busy_timeout.
   maxPauseMilliseconds: 0
   # The Job that runs before the pods change. Without it, the keys of servers that leave do not migrate.

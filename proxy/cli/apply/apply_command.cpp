@@ -12,6 +12,7 @@
 #include "consensus/base/format.h"
 #include "consensus/base/limits.h"
 #include "proxy/admin/command_replies.h"
+#include "proxy/cli/advise/advise_command.h"
 #include "proxy/cli/apply/comparison.h"
 #include "proxy/cli/change/await_job.h"
 #include "proxy/cli/change/await_migration.h"
@@ -20,6 +21,7 @@
 #include "proxy/config/utf8.h"
 #include "proxy/control/apply/policy_steps.h"
 #include "proxy/control/changes/planners.h"
+#include "proxy/control/workload/prediction.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
@@ -70,11 +72,12 @@ struct ApplyResult {
   bool changed = false;
   std::string plan{};
   std::vector<StepResult> steps{};
+  std::vector<std::string> traffic{};
   std::string text{};
   std::vector<std::string> notes{};
   std::vector<std::string> needs_restart{};
 
-  JSON_FIELDS(ok, outcome, changed, plan, steps, text, notes, needs_restart)
+  JSON_FIELDS(ok, outcome, changed, plan, steps, traffic, text, notes, needs_restart)
 };
 
 /// One run of `quorate apply`. A method that returns an int returns the exit code.
@@ -112,6 +115,7 @@ class Applier {
     }
     id_ = id_of_plan(plan_);
     if (!options_.plan.empty() && options_.plan != id_) return refuse(kClusterHasChanged);
+    if (const int problem = check_traffic()) return problem;
     if (const int problem = check_servers(/*is_reloaded=*/false)) return problem;
     if (const int problem = check_whole_plan()) return problem;
     if (const int problem = check_logins(/*is_reloaded=*/false)) return problem;
@@ -169,6 +173,15 @@ class Applier {
     return kExitFailed;
   }
 
+  int check_traffic() {
+    auto prediction = prediction_for(plan_, sides_, err_);
+    if (!prediction.ok()) return prediction.error();
+    prediction_ = std::move(prediction).value();
+    if (!prediction_.has_refusals || options_.change.request.allow_refusals) return kExitOk;
+    write_plan();
+    return refuse(control::kWouldRefuse);
+  }
+
   int check_consent() {
     for (size_t i = 0; i < plan_.steps.size(); ++i) {
       const ApplyStep& step = plan_.steps[i];
@@ -202,6 +215,7 @@ class Applier {
     request.dry_run = false;
     request.fingerprint = step.fingerprint;
     request.no_migrate = step.hides_keys || request.no_migrate;
+    request.allow_refusals = true;  // see check_traffic()
     request.skips_check = flags.skips_check;
     request.keeps_orphans = flags.keeps_orphans;
     request.skips_saves = step.migrates && flags.skips_saves;
@@ -334,6 +348,9 @@ class Applier {
       for (const std::string& line : step.consequences)
         progress_ << "     - " << config::printable(line) << "\n";
     }
+    if (!prediction_.lines.empty()) progress_ << "for the applications:\n";
+    for (const std::string& line : prediction_.lines)
+      progress_ << "     - " << config::printable(line) << "\n";
     progress_ << std::flush;
   }
 
@@ -461,6 +478,7 @@ class Applier {
                        .outcome = outcome_,
                        .changed = done_ > 0,
                        .plan = id_,
+                       .traffic = prediction_.lines,
                        .text = text_,
                        .notes = sides_.notes,
                        .needs_restart = sides_.needs_restart};
@@ -478,6 +496,7 @@ class Applier {
   std::ostream& progress_;  // with JSON, `out_` gets only the result
   FileAndCluster sides_;
   control::ApplyPlan plan_;
+  control::Prediction prediction_;
   std::string id_;
   size_t done_ = 0;
   ApplyOutcome outcome_ = ApplyOutcome::kRefused;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "backends/memcached/own_requests.h"
+#include "backends/redis/connection_names.h"
 #include "proxy/admin/replies.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/admin_client.h"
@@ -90,6 +91,7 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
                      .is_pool = true,
                      .is_memcached = access.protocol == "memcached",
                      .is_quorum = pool.replication.has_value()};
+  if (!access.endpoint.is_memcached) access.endpoint.connection_name = redis::kCommandLineName;
   access.entrance = entrance.name;
   for (const admin::PrefixReply& rule : entrance.prefixes) {
     access.rules[rule.prefix] = rule.pool.empty() ? access.entrance : rule.pool;

@@ -268,6 +268,12 @@ void write_line(const auto& reply, std::ostream& out) {
   out << common::write_json(reply) << "\n" << std::flush;
 }
 
+void show_plan(const ChangeReply& plan, std::ostream& out) {
+  out << "plan: " << plan.what << "\n";
+  for (const std::string& line : plan.consequences) out << "  - " << line << "\n";
+  for (const std::string& line : plan.traffic) out << "  - " << line << "\n";
+}
+
 /// Requests the change or its plan. Returns the exit code, and prints the reason for a failure.
 int ask(const ChangeOptions& options, const OperatorRequest& body, ChangeReply& answered,
         std::ostream& out, std::ostream& err) {
@@ -277,14 +283,11 @@ int ask(const ChangeOptions& options, const OperatorRequest& body, ChangeReply& 
   answered = common::read_json_loosely<ChangeReply>(answer.text);
   if (answer.status == 200 && answered.ok) return kExitOk;
   if (options.form == OutputForm::kJson) write_line(common::RawJson{answer.text}, out);
+  if (options.form != OutputForm::kJson && !answered.traffic.empty())
+    show_plan(answered, options.request.dry_run ? out : err);
   err << "quorate: " << cell_of(answered.text) << "\n";
   if (answer.status == 200) return kExitOk;
   return answer.status == 503 ? kExitNoLeader : kExitFailed;
-}
-
-void show_plan(const ChangeReply& plan, std::ostream& out) {
-  out << "plan: " << plan.what << "\n";
-  for (const std::string& line : plan.consequences) out << "  - " << line << "\n";
 }
 
 /// Returns kExitOk unless a member is too old or does not answer. Adds the old observers to the
@@ -456,6 +459,9 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
     for (const std::string& line : answered.warnings)
       err << "warning: " << config::printable(line) << "\n";
     const bool goes_on = !answered.then.text.empty();
+    if (options.yes || !options.dangerous) {
+      for (const std::string& line : answered.traffic) err << "note: " << line << "\n";
+    }
     if (goes_on && options.request.action == "pool adopt") {
       const int founded = await_adoption_plan(options, err);
       return founded == kExitOk ? run_change(options, in, out, err) : founded;
@@ -471,6 +477,7 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
     }
     body = control::parse_operator_request(answered.then.text).value_or(OperatorRequest{});
     body.skips_check = options.request.skips_check;
+    body.allow_refusals = options.request.allow_refusals;
     if (!options.wait || followed != kExitOk) {
       err << (!answered.moves_slots_of.empty() ? "when the slots have moved" : "afterwards")
           << ", run: quorate backend remove " << body.name << "\n";

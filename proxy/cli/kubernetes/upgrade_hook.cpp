@@ -11,6 +11,7 @@
 #include <sstream>
 #include <thread>
 
+#include "proxy/cli/advise/advise_command.h"
 #include "proxy/cli/apply/comparison.h"
 #include "proxy/cli/change/await_job.h"
 #include "proxy/cli/change/await_migration.h"
@@ -70,7 +71,7 @@ std::string why_new_server_is_absent(const config::PoolSettings& pool,
 }
 
 /// Unlike a dry run, this needs neither the new servers nor the proxies' new files.
-std::string refusal_for_plan(const ApplyOptions& options, FileAndCluster sides) {
+std::string refusal_for_plan(const ApplyOptions& options, FileAndCluster sides, std::ostream& err) {
   for (auto& [id, session] : sides.map.sessions) {
     session.has_named_keys = true;
     session.keys.clear();
@@ -83,7 +84,12 @@ std::string refusal_for_plan(const ApplyOptions& options, FileAndCluster sides) 
     if (step.stores_plaintext && !options.allows_plaintext)
       return "this step stores plaintext: " + step.text + "; upgrade.allowPlaintext does it anyway";
   }
-  return {};
+  const auto prediction = prediction_for(plan.value(), sides, err);
+  if (!prediction.ok()) return "the traffic of the pool could not be read";
+  for (const std::string& line : prediction.value().lines) err << config::printable(line) << "\n";
+  if (!prediction.value().has_refusals || options.change.request.allow_refusals) return {};
+  return "the pool would refuse commands that applications send; upgrade.allowRefusals does it "
+         "anyway";
 }
 
 /// A pod that starts with a new prefix refuses its writes until the cluster encrypts it. So the
@@ -100,6 +106,7 @@ int begin_encryption(const std::string& admin, const config::PoolSettings& file,
     if (!step) return kExitOk;
     ChangeOptions options{.admin = admin, .request = *step, .yes = true};
     options.request.pool = file.name;
+    options.request.allow_refusals = true;  // see refusal_for_plan()
     std::istringstream no_input;
     if (const int code = run_change(options, no_input, err, err); code != kExitOk) {
       err << "quorate: a new prefix to encrypt needs two upgrades: first one with only the key in "
@@ -157,7 +164,7 @@ int run_before_upgrade(ApplyOptions options, std::ostream& err) {
   }
   if (!read.ok()) return read.error();
   const FileAndCluster& sides = read.value();
-  if (const std::string why = refusal_for_plan(options, sides); !why.empty())
+  if (const std::string why = refusal_for_plan(options, sides, err); !why.empty())
     return refuse_upgrade(why, err);
 
   const std::set<std::string> agreed = agreed_servers(sides.map, pool.name);

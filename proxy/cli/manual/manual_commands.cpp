@@ -32,7 +32,7 @@ std::vector<CommandGroup> command_groups() {
   return {
       {"Set-up", {"init", "check", "run", "playground", "import", "member voter-key"}},
       {"Daily work",
-       {"status", "top", "ring", "backend list", "backend drain", "backend ready",
+       {"status", "top", "advise", "ring", "backend list", "backend drain", "backend ready",
         "backend orphans", "pool list", "pool export", "pool migration", "pool save", "member list",
         "member transfer-leader"}},
       {"Changes",

@@ -90,8 +90,14 @@ CLI::Option* add_no_save(CLI::App& command, ChangeOptions& change) {
                           "a power failure can then lose the migrated keys");
 }
 
+void add_allow_refusals(CLI::App& command, ChangeOptions& change) {
+  command.add_flag("--allow-refusals", change.request.allow_refusals,
+                   "go on even if commands that applications send would be refused");
+}
+
 void add_migration_flags(CLI::App& command, ChangeOptions& change) {
   add_skip_check(command, change);
+  add_allow_refusals(command, change);
   command.add_flag("--no-migrate", change.request.no_migrate,
                    "change the ring at once: keys that get another server\n"
                    "are not found. Needed to remove a dead server");
@@ -177,6 +183,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
         "host:port at which the other servers of the shard reach\n"
         "the new one, if not at its address");
   }
+  add_allow_refusals(*set, change);
   for (const char* verb : {"add", "remove", "replace", "weight"})
     add_migration_flags(*backend.get_subcommand(verb), change);
   for (const char* verb : {"drain", "ready"}) {
@@ -220,6 +227,7 @@ void add_rule_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   auto* remove = add_change(*rule, "remove", "remove the rule for a prefix", true, change, result);
   for (CLI::App* command : {add, remove}) {
     command->add_option("prefix", change.request.prefix, "the start of the keys")->required();
+    add_allow_refusals(*command, change);
     add_pool_option(*command, change);
   }
   add->add_option("--consistency", change.request.consistency, "the consistency mode of these keys")
@@ -248,6 +256,7 @@ void add_migration_command(CLI::App& pool, ChangeOptions& change, int& result) {
 }
 
 void add_rollout_options(CLI::App& command, ChangeOptions& change) {
+  add_allow_refusals(command, change);
   command
       .add_option("--prefix",
                   "the start of the keys, '' for all keys; may be repeated\n"

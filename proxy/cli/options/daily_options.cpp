@@ -4,6 +4,7 @@
 #include <memory>
 #include <string_view>
 
+#include "proxy/cli/advise/advise_command.h"
 #include "proxy/cli/options/commands.h"
 #include "proxy/cli/options/shared_options.h"
 #include "proxy/cli/proxy_commands.h"
@@ -87,6 +88,25 @@ void add_top_command(CLI::App& app, int& result) {
   top->callback([options, &result] { result = run_top(*options, std::cout, std::cerr); });
 }
 
+void add_advise_command(CLI::App& app, int& result) {
+  const auto options = std::make_shared<AdviseOptions>();
+  auto* advise =
+      app.add_subcommand("advise", "say which settings work for the applications' traffic");
+  advise->add_option("-p,--pool", options->pool, "only this pool");
+  auto* monitor = advise
+                      ->add_option("--monitor", options->monitor,
+                                   "read the output of redis-cli MONITOR, and ask no proxy;\n"
+                                   "- is standard input")
+                      ->type_name("FILE");
+  add_time_option(*advise, "--for", options->duration,
+                  "read only for this time (default: until the end, or Ctrl-C)")
+      ->needs(monitor);
+  auto* toml = advise->add_flag("--toml", options->prints_only_toml, "print only the settings");
+  add_admin_option(*advise, options->admin);
+  add_output_option(*advise, options->form)->excludes(toml);
+  advise->callback([options, &result] { result = run_advise(*options, std::cout, std::cerr); });
+}
+
 void add_unpause_command(CLI::App& pool, int& result) {
   const auto options = std::make_shared<UnpauseOptions>();
   auto* unpause = pool.add_subcommand("unpause", "end a CLIENT PAUSE at one proxy");
@@ -134,6 +154,7 @@ void add_daily_commands(CLI::App& app, int& result) {
   add_ring_commands(app, result);
   add_status_commands(app, result);
   add_top_command(app, result);
+  add_advise_command(app, result);
   add_unpause_command(*app.get_subcommand("pool"), result);
   add_reload_command(app, result);
   add_upgrade_command(app, result);

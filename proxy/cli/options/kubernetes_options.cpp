@@ -57,6 +57,8 @@ void add_upgrade_hook_command(CLI::App& group, int& result) {
                          "servers or voters leave");
   apply->add_flag("--allow-hidden-keys", options->allows_hidden_keys, "as for quorate apply");
   apply->add_flag("--allow-plaintext", options->allows_plaintext, "as for quorate apply");
+  apply->add_flag("--allow-refusals", options->change.request.allow_refusals,
+                  "as for quorate apply");
   apply->add_flag("--delete-orphans", options->change.request.deletes_orphans,
                   "as for quorate apply");
   apply->add_option_function<unsigned>(

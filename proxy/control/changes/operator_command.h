@@ -24,6 +24,7 @@ namespace quorate::control {
 struct OperatorCommand {
   std::string text;                       ///< the change in one line
   std::vector<std::string> consequences;  ///< lines that the operator sees before confirming
+  std::vector<std::string> traffic{};     ///< more such lines; see control/workload/prediction.h
   bool dry_run = false;
   std::vector<group::Request> steps;  ///< each step starts when the step before is done
   std::string moves_slots_of;         ///< the quorum pool whose slots will move, or empty

@@ -67,11 +67,12 @@ struct StatsFormat {
     io.require(m.count != 0);
   }
   static void fields(auto& io, base::Is<StatsQuestion> auto& m) {
-    io.choice(m.topic, StatsQuestion::Topic::kServer);
+    io.choice(m.topic, StatsQuestion::Topic::kWorkload);
     io(m.pool, m.backend);
     io.require(std::max(m.pool.size(), m.backend.size()) <= kMaxTrafficNameBytes);
   }
   static void fields(auto& io, base::Is<StatsAnswer> auto& m) { io(m.question, m.body); }
+  static void fields(auto& io, base::Is<WorkloadReport> auto& m) { io(m.is_sum, m.workload); }
 };
 
 template <class Value>

@@ -32,9 +32,10 @@ struct ObserverCount {
 /// From an observer to its voter, only while somebody reads the observer's admin port.
 struct StatsQuestion {
   enum class Topic : uint8_t {
-    kFleet,    ///< the answer is the encoded message FleetStats, of all proxies
-    kHistory,  ///< the answer is the body of /api/v1/history
-    kServer,   ///< the answer is the body of /api/v1/server
+    kFleet,     ///< the answer is the encoded message FleetStats, of all proxies
+    kHistory,   ///< the answer is the body of /api/v1/history
+    kServer,    ///< the answer is the body of /api/v1/server
+    kWorkload,  ///< the answer is an encoded FleetWorkload
   };
 
   Topic topic{};
@@ -49,9 +50,15 @@ struct StatsAnswer {
   std::string body{};  ///< empty if the voter does not know
 };
 
+/// See control/workload/workload_gossip.h. Release 0.3.0 ignores this message.
+struct WorkloadReport {
+  bool is_sum = false;
+  std::string workload{};  ///< an encoded FleetWorkload
+};
+
 /// FleetStats goes from each member to all others each second, with the member and its observers.
-using StatsMessage =
-    std::variant<StatsReport, ObserverCount, FleetStats, StatsQuestion, StatsAnswer>;
+using StatsMessage = std::variant<StatsReport, ObserverCount, FleetStats, StatsQuestion,
+                                  StatsAnswer, WorkloadReport>;
 
 std::string encode_stats(const StatsMessage& message);
 std::string encode_traffic(const Traffic& traffic);

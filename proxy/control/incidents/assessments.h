@@ -16,6 +16,9 @@ std::optional<Finding> assess_losses(const Situation& situation, const cluster::
 void assess_policies(const Situation& situation, const relay::PoolPlan& pool,
                      std::vector<Finding>& findings);
 
+// refusal_assessment.cpp
+std::optional<Finding> assess_refusals(const Situation& situation, const std::string& pool);
+
 // ring_assessment.cpp
 std::optional<Finding> assess_migration(const Situation& situation, const cluster::Pool& pool);
 std::optional<Finding> assess_saves(const Situation& situation, const cluster::Pool& pool);

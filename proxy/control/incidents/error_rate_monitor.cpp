@@ -59,7 +59,7 @@ void ErrorRateMonitor::on_reports(const std::vector<relay::WorkerReport>& report
 bool ErrorRateMonitor::extend(Streak& streak, const PoolSums& before, const PoolSums& now,
                               uint64_t timeout_ms, uint64_t now_ms) {
   link::Failures kinds{};
-  for (size_t i = 0; !link::is_clients_own(static_cast<link::Failure>(i)); ++i) {
+  for (size_t i = 0; link::is_fleet_failure(static_cast<link::Failure>(i)); ++i) {
     kinds[i] = growth(before.failures[i], now.failures[i]);
   }
   const uint64_t failures = link::fleet_failures(kinds);

@@ -38,7 +38,8 @@ bool is_explained(const group::IncidentSummary& theirs, const std::vector<Findin
   return std::ranges::any_of(findings, [&](const Finding& one) {
     const Incident& own = one.incident;
     if (one.is_covered || own.pool != theirs.pool) return false;
-    if (own.kind == IncidentKind::kDrift || own.kind == IncidentKind::kLoss)
+    if (own.kind == IncidentKind::kDrift || own.kind == IncidentKind::kLoss ||
+        own.kind == IncidentKind::kRefusals)
       return own.what == theirs.what;
     return own.pool.empty() ? own.kind == IncidentKind::kNoLeader && theirs.what == kHasNoLeader
                             : own.severity == Severity::kDown || !theirs.is_down;
@@ -270,9 +271,10 @@ group::HealthSummary summary_for_peers(const IncidentList& incidents,
   std::vector<Incident> worst_first = incidents.active;
   std::stable_partition(worst_first.begin(), worst_first.end(),
                         [](const Incident& one) { return one.kind == IncidentKind::kStopped; });
-  // Every proxy has a loss from its map, perhaps for days, so a loss must not hide the others.
-  std::stable_partition(worst_first.begin(), worst_first.end(),
-                        [](const Incident& one) { return one.kind != IncidentKind::kLoss; });
+  // All members have a loss and refusals alike, perhaps for days. These must not hide the others.
+  std::stable_partition(worst_first.begin(), worst_first.end(), [](const Incident& one) {
+    return one.kind != IncidentKind::kLoss && one.kind != IncidentKind::kRefusals;
+  });
   for (const Incident& one : worst_first) {
     if (!one.member.empty() || summary.incidents.size() == group::kMaxSummaryIncidents) continue;
     summary.incidents.push_back(

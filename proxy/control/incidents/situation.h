@@ -18,6 +18,7 @@
 #include "proxy/control/incidents/error_rate_monitor.h"
 #include "proxy/control/incidents/incident.h"
 #include "proxy/control/incidents/worker_symptoms.h"
+#include "proxy/control/workload/conflicts.h"
 #include "proxy/relay/shared/kept_deletes.h"
 #include "proxy/relay/shared/serving_plan.h"
 
@@ -65,6 +66,7 @@ struct Situation {
   std::map<uint64_t, uint64_t> epoch_seen_ms{};
   std::vector<SlowPool> slow_pools{};  ///< at this proxy
   std::optional<SlowProxy> slow_proxy{};
+  std::map<std::string, std::vector<CommandUse>> repeated_refusals{};  ///< by pool
   bool is_overloaded = false;
   bool lacks_descriptors = false;
   FaultTargets injected{};

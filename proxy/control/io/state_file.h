@@ -26,7 +26,9 @@ class StateFile final : public Component {
   const std::string& path() const { return path_; }
   /// Returns the content of the file, or "" if there is none.
   const std::string& saved() const { return saved_; }
-  void on_plan() override { may_differ_ = !path_.empty(); }
+  /// Makes the next tick write the file, if its content has changed.
+  void note_change() { may_differ_ = !path_.empty(); }
+  void on_plan() override { note_change(); }
   void on_tick(const Tick& tick) override;
   void close() override;
 

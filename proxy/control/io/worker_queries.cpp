@@ -49,6 +49,12 @@ void WorkerQueries::gather_samples(std::function<void(std::vector<relay::Sample>
       });
 }
 
+void WorkerQueries::gather_workloads(std::function<void(std::vector<relay::Workloads>)> answer) {
+  gather<relay::Workloads>(
+      [](worker::Worker& worker, auto then) { worker.report_workloads(std::move(then)); },
+      std::move(answer));
+}
+
 void WorkerQueries::gather_recorded(uint64_t drill,
                                     std::function<void(relay::RecordedPools)> answer) {
   gather<relay::RecordedPools>(

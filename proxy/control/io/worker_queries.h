@@ -29,6 +29,8 @@ class WorkerQueries {
   void gather_counters(std::function<void(std::vector<relay::WorkerReport>)> answer);
   /// Calls `answer` later, with the samples of all workers since the previous call.
   void gather_samples(std::function<void(std::vector<relay::Sample>)> answer);
+  /// Calls `answer` later, with the commands of each worker since the previous call.
+  void gather_workloads(std::function<void(std::vector<relay::Workloads>)> answer);
   /// Calls `answer` later, with what the real clients of all workers have seen since the first call
   /// with this drill's number. The workers time every command until 10 s after the last call. A
   /// pool without commands is left out.

@@ -137,6 +137,7 @@ struct BackendSum {
 void add(PoolCounters& sum, const PoolCounters& more) {
   for (const auto& metric : kPoolMetrics) sum.*metric.counter += more.*metric.counter;
   add_each(sum.limits_reached, more.limits_reached);
+  add_each(sum.refusals, more.refusals);
   add_each(sum.failures, more.failures);
   for (size_t i = 0; i < sum.latency_by_class.size(); ++i) {
     sum.latency_by_class[i] += more.latency_by_class[i];
@@ -302,6 +303,10 @@ void render_pools(Page& page, const std::vector<PoolSum>& pools) {
               "Clients that were closed or refused, by the configuration key of the limit.");
   for (const PoolSum& pool : pools)
     page.samples(pool.labels, "limit", link::kClientLimitKeys, pool.counters.limits_reached);
+  page.family("quorate_refusals_total",
+              "Commands that quorate has refused, although one plain server would run them.");
+  for (const PoolSum& pool : pools)
+    page.samples(pool.labels, "reason", link::kRefusalReasonNames, pool.counters.refusals);
   page.family("quorate_client_memory_bytes",
               "Memory that is held or reserved for the pool's clients, by its purpose.");
   for (const PoolSum& pool : pools) {

@@ -48,7 +48,9 @@ class CodecFilter {
   relay::DispatchResult run(Session& session, Request& request, const char* frame,
                             std::optional<link::ClientLimit> exceeded, Send send) {
     begin(session, frame);
+    const std::string_view bytes(frame, request.size);
     change(request, exceeded);
+    if (!refusal_.empty()) relay_.tracer.on_command(session, bytes);  // for the Meter
     return finish(send);
   }
   /// Like run(), for a retrieval that is larger than one read.

@@ -23,6 +23,7 @@
 #include "proxy/control/migration/migration_report.h"
 #include "proxy/control/quorum/faulty_servers.h"
 #include "proxy/control/shards/shard_report.h"
+#include "proxy/control/workload/io/workload_monitor.h"
 #include "proxy/process/status/pool_export.h"
 #include "proxy/version.h"
 
@@ -229,6 +230,7 @@ void AdminPages::gather_status(bool shows_client_data, Answer answer) {
         .reports = reports,
         .recent = from_.stats.recent(),
         .fleet = from_.fleet.fleet(),
+        .workload = from_.workload.sum(),
         .rebalances = rebalances(),
         .refusals = {},
         .listen = listen_addresses_,
@@ -243,6 +245,12 @@ void AdminPages::gather_status(bool shows_client_data, Answer answer) {
       page.differences = control::file_warnings(from_.settings, from_.topology.map());
     }
     answer(page.json());
+  });
+}
+
+void AdminPages::encoded_workload(Answer answer) {
+  from_.workload.fetch([answer = std::move(answer)](const control::FleetWorkload& workload) {
+    answer(control::encode_workload(workload));
   });
 }
 

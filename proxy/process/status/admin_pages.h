@@ -53,6 +53,7 @@ class AdminPages final : public control::Component {
     const drill::DrillAgent& drills;
     const control::StatsCollector& stats;
     control::FleetMonitor& fleet;
+    control::WorkloadMonitor& workload;
     const Listeners& listeners;
     const std::optional<member::ClockSync>& clock_sync;  ///< only in a cluster
   };
@@ -85,6 +86,7 @@ class AdminPages final : public control::Component {
   void members(Answer answer);
   std::string ring() const;
   void history(Answer answer);
+  void encoded_workload(Answer answer);
   void top(bool with_keys, bool is_local, Answer answer);
   /// Answers "" if the pool has no backend with this name or address.
   void server(const std::string& pool, const std::string& backend, Answer answer);

@@ -20,6 +20,7 @@
 #include "proxy/control/plan/agreed_settings.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/control/quorum/faulty_servers.h"
+#include "proxy/control/workload/refusal_history.h"
 #include "proxy/drill/api/io/drill_agent.h"
 
 namespace quorate::process {
@@ -275,7 +276,8 @@ admin::PoolReply pool_reply(const StatusPage& page, const relay::PoolPlan& pool)
       .protocol = pool.protocol,
       .epoch = pool.epoch,
       .healthy = page.incidents.is_healthy(pool) && are_slots_in_place(page, pool),
-      .stats = control::reply_of(page.fleet.traffic.of_pool(pool.name))};
+      .stats = control::reply_of(page.fleet.traffic.of_pool(pool.name)),
+      .refusals = control::refusal_replies(page.workload.of(pool.name), page.shows_client_data)};
   if (const auto listen = page.listen.find(pool.id); listen != page.listen.end()) {
     reply.listen = listen->second.all;
     reply.listen_tls = listen->second.with_tls;

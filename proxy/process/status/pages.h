@@ -11,6 +11,7 @@
 #include "proxy/control/health/health.h"
 #include "proxy/control/metrics/recent_stats.h"
 #include "proxy/control/quorum/copy_alarms.h"
+#include "proxy/control/workload/fleet_workload.h"
 #include "proxy/member/membership.h"
 #include "proxy/process/status/incident_pages.h"
 #include "proxy/process/status/shard_pages.h"
@@ -45,6 +46,7 @@ struct StatusPage {
   const std::vector<relay::WorkerReport>& reports;
   const control::RecentStats& recent;
   const control::FleetStats& fleet;
+  const control::FleetWorkload& workload;
   std::map<cluster::PoolSerial, cluster::RebalanceStatus> rebalances;  ///< quorum pools only
   std::map<cluster::BackendSerial, std::string> refusals;  ///< reasons against admission
   std::map<cluster::PoolId, ListenTexts> listen;

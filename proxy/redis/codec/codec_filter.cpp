@@ -112,7 +112,10 @@ std::optional<std::string> CodecFilter::encode(const Command& command, const wir
     if (!key.has_policy()) continue;
     if (const auto refusal = relay_.values.refusal_for(key)) return "ERR " + *refusal;
     const CodecClass use = codec_class_for(command, key);
-    if (auto refusal = refusal_of_class(command, key, use)) return refusal;
+    if (auto refusal = refusal_of_class(command, key, use)) {
+      relay::Tracer::note_key(command.session, arguments[position.index]);
+      return refusal;
+    }
     if (auto error = encode_values(command, key, use, position.index)) return error;
     note_reply(command, key, use, position.index);
   }

@@ -4,11 +4,10 @@
 
 namespace quorate::redis {
 
-std::vector<SortPattern> sort_patterns_of(const Command& command) {
+std::vector<SortPattern> sort_patterns_of(const wire::CommandSpec& spec, Arguments arguments) {
   // A renamed SORT is a learned command: it has this name, but no RedisCommand.
-  if (command.spec.name != "sort" && command.spec.name != "sort_ro") return {};
+  if (spec.name != "sort" && spec.name != "sort_ro") return {};
   std::vector<SortPattern> patterns;
-  const Arguments arguments = command.arguments;
   for (size_t i = 2; i + 1 < arguments.size(); ++i) {
     const bool is_by = wire::is_option(arguments[i], "BY");
     if (wire::is_option(arguments[i], "STORE")) {
@@ -20,6 +19,12 @@ std::vector<SortPattern> sort_patterns_of(const Command& command) {
     }
   }
   return patterns;
+}
+
+bool needs_all_backends(const wire::CommandSpec& spec, Arguments arguments) {
+  const auto to = wire::route_of(spec, arguments).to;
+  return spec.id != wire::RedisCommand::kScriptLoad &&
+         (to == wire::RouteClass::kAllBackends || to == wire::RouteClass::kByCursor);
 }
 
 std::string_view key_pattern_of(wire::RedisCommand id, Arguments arguments) {

@@ -97,7 +97,14 @@ struct SortPattern {
   std::string_view start;   ///< the text before the star
 };
 /// Returns nothing unless the command is SORT or SORT_RO, which a server may have renamed.
-std::vector<SortPattern> sort_patterns_of(const Command& command);
+std::vector<SortPattern> sort_patterns_of(const wire::CommandSpec& spec, Arguments arguments);
+inline std::vector<SortPattern> sort_patterns_of(const Command& command) {
+  return sort_patterns_of(command.spec, command.arguments);
+}
+
+/// Returns true if the command reads or changes all backends. SCRIPT LOAD is an exception, because
+/// the other backends get the script when they need it.
+bool needs_all_backends(const wire::CommandSpec& spec, Arguments arguments);
 
 /// Returns the pattern of KEYS or SCAN.
 std::string_view key_pattern_of(wire::RedisCommand id, Arguments arguments);

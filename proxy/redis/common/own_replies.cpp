@@ -34,6 +34,11 @@ DispatchResult OwnReplies::refuse_and_abort(Session& session, std::string_view e
   return refuse(session, error);
 }
 
+DispatchResult OwnReplies::refuse_admin_command(const Command& command) {
+  relay_.meter.expect_refusal(link::RefusalReason::kAdminCommand);
+  return refuse_and_abort(command.session, no_permission(command.spec));
+}
+
 DispatchResult OwnReplies::refuse_call(Session& session, const wire::CommandLookup& lookup,
                                        Arguments arguments) {
   text_.clear();

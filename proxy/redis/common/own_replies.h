@@ -26,6 +26,8 @@ class OwnReplies {
   DispatchResult refuse(Session& session, std::string_view error);
   /// Refuses the command, and makes the EXEC of an open transaction fail.
   DispatchResult refuse_and_abort(Session& session, std::string_view error);
+  /// Refuses a command that needs a user from `users`.
+  DispatchResult refuse_admin_command(const Command& command);
   /// Refuses a call with the error of its lookup.
   DispatchResult refuse_call(Session& session, const wire::CommandLookup& lookup,
                              Arguments arguments);

@@ -144,7 +144,7 @@ DispatchResult TrackingCommands::client_trackinginfo(Session& session) {
 DispatchResult TrackingCommands::monitor(const Command& command) {
   Session& session = command.session;
   PoolRuntime& pool = relay_.pools[session.pool];
-  if (session.user == nullptr) return replies_.refuse(session, no_permission(command.spec));
+  if (session.user == nullptr) return replies_.refuse_admin_command(command);
   if (pool.plan->by_slot) {
     return replies_.refuse(session,
                            "ERR MONITOR is not possible in a pool with discovery = "

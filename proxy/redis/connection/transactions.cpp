@@ -41,14 +41,6 @@ bool operates_server(const Session& session, const CommandSpec& spec) {
          !wire::is_denied_to_all(spec);
 }
 
-/// Returns true if the command reads or changes all backends. SCRIPT LOAD is an exception, because
-/// the other backends get the script when they need it.
-bool needs_all_backends(const CommandSpec& spec, std::span<const std::string_view> arguments) {
-  const auto to = wire::route_of(spec, arguments).to;
-  return spec.id != RedisCommand::kScriptLoad &&
-         (to == RouteClass::kAllBackends || to == RouteClass::kByCursor);
-}
-
 }  // namespace
 
 DispatchResult Transactions::run(const Command& command) {

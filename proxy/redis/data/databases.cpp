@@ -30,6 +30,7 @@ DispatchResult Databases::select(const Command& command) {
   if (*index >= 0 && has_one_database(relay_, *pool.plan)) {
     if (*index == pool.plan->limits.database) return replies_.ok(session);
     close_after_select(session);
+    relay_.meter.expect_refusal(link::RefusalReason::kDatabase);
     return replies_.refuse(session, kOutOfRange);
   }
   if (*index < 0 || *index >= link::kOpenDatabase) return replies_.refuse(session, kOutOfRange);
@@ -69,6 +70,7 @@ Stop Databases::check_target(const Command& command) {
   const link::Backend& any = relay_.backends.any(relay_.pools[session.pool], session);
   if (relay_.pools.plan().backends[any.number()]->database == 0) return std::nullopt;
   const bool is_here = command.spec.id == RedisCommand::kMove && command.arguments[2] == "0";
+  if (!is_here) relay_.meter.expect_refusal(link::RefusalReason::kDatabase);
   return replies_.refuse_and_abort(
       session, is_here ? "ERR source and destination objects are the same" : kOutOfRange);
 }

@@ -32,11 +32,12 @@ namespace quorate::redis {
 class Scripts final : public FailingQuestionReceiver {
  public:
   Scripts(Core& relay, FailedQuestions& failed, OwnReplies& replies, Forwarder& forwarder,
-          ScriptGate& gate)
+          ScriptGate& gate, WorkloadRecorder& workload)
       : FailingQuestionReceiver(relay, failed),
         replies_(replies),
         forwarder_(forwarder),
-        gate_(gate) {}
+        gate_(gate),
+        undeclared_keys_(relay, workload) {}
 
   /// Sends a command that runs a script or a function.
   DispatchResult run(const Command& command, link::Backend& backend);
@@ -107,7 +108,7 @@ class Scripts final : public FailingQuestionReceiver {
   OwnReplies& replies_;
   Forwarder& forwarder_;
   ScriptGate& gate_;
-  UndeclaredKeys undeclared_keys_{relay_};
+  UndeclaredKeys undeclared_keys_;
   std::map<GuardKey, std::string> guards_;
   std::unordered_set<uint64_t> seen_scripts_;  // hashes of the scripts that are in the cache
   /// The state of each script on each backend, by script name and backend number.

@@ -3,15 +3,8 @@
 #include <algorithm>
 
 #include "consensus/base/text.h"
-#include "consensus/ring/hash.h"
 
 namespace quorate::redis {
-
-namespace {
-
-constexpr size_t kMaxExamined = 512;
-
-}  // namespace
 
 void UndeclaredKeys::count(const Command& command) {
   const wire::RedisCommand id = command.spec.id;
@@ -38,34 +31,10 @@ void UndeclaredKeys::count(const Command& command) {
     // The unknown rest of the key may hold the hash tag, if the declared key has one.
     return !placement.keeps_with(declared.front(), declared.front());
   };
-  if (has_text && std::ranges::any_of(keys_of(command), is_undeclared)) {
+  const ScriptFacts* script = workload_.script_of(command);
+  if (script != nullptr && std::ranges::any_of(script->keys, is_undeclared)) {
     ++pool.counters.scripts_with_undeclared_keys;
   }
-}
-
-const std::vector<ScriptKey>& UndeclaredKeys::keys_of(const Command& command) {
-  const std::string_view word = command.arguments[1];
-  const bool by_name = is_evalsha(command.spec.id);
-  const uint64_t hash = ring::hash_of(ring::HashKind::kXxh3, word) +
-                        2 * uint64_t{command.session.pool} + (by_name ? 1 : 0);
-  const uint64_t puts = relay_.facts.scripts.puts();
-  const auto known = scripts_.find(hash);
-  if (known != scripts_.end() && known->second.missed_at.value_or(puts) == puts) {
-    return known->second.keys;
-  }
-  if (scripts_.size() >= kMaxExamined) scripts_.clear();
-  Script& script = scripts_[hash];
-  script = {};
-  if (!by_name) {
-    script.keys = keys_in_script(word);
-  } else if (const auto text =
-                 relay_.facts.scripts.find(command.session.listener_pool,
-                                           base::lower(word.substr(0, relay::kScriptNameSize)))) {
-    script.keys = keys_in_script(*text);
-  } else {
-    script.missed_at = puts;
-  }
-  return script.keys;
 }
 
 }  // namespace quorate::redis

@@ -6,36 +6,23 @@
 // script's text (script_keys.h) that is neither in KEYS nor tied to them by a hash tag.
 #pragma once
 
-#include <cstdint>
-#include <optional>
 #include <string>
-#include <unordered_map>
-#include <vector>
 
-#include "backends/redis/script_keys.h"
-#include "proxy/redis/common/command.h"
-#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/workload/workload_recorder.h"
 
 namespace quorate::redis {
 
 class UndeclaredKeys {
  public:
-  explicit UndeclaredKeys(Core& relay) : relay_(relay) {}
+  UndeclaredKeys(Core& relay, WorkloadRecorder& workload) : relay_(relay), workload_(workload) {}
 
   /// Examines EVAL, EVALSHA, FCALL and their read-only forms, and ignores other commands.
   void count(const Command& command);
 
  private:
-  struct Script {
-    std::vector<ScriptKey> keys;
-    std::optional<uint64_t> missed_at;  ///< ScriptCache::puts() when the cache lacked the script
-  };
-
-  const std::vector<ScriptKey>& keys_of(const Command& command);
-
   Core& relay_;
-  std::unordered_map<uint64_t, Script> scripts_;  // by a hash of the text or name; kMaxExamined
-  std::string key_;                               // scratch buffer
+  WorkloadRecorder& workload_;
+  std::string key_;  // scratch buffer
 };
 
 }  // namespace quorate::redis

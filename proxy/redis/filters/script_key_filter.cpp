@@ -180,8 +180,7 @@ std::optional<std::string_view> ScriptKeyFilter::implied_key(const Command& comm
       return std::nullopt;
   }
   for (const std::string_view word : argv) {
-    const bool is_json = word.starts_with("{\"") || word.starts_with("[{");
-    if (!is_json && fits(word, false)) return word;
+    if (!looks_like_json(word) && fits(word, false)) return word;
   }
   return std::nullopt;
 }

@@ -25,15 +25,17 @@ bool is_lock_token(std::string_view word) {
   return word.size() == kLockTokenDigits && word.find_first_not_of("0123456789abcdef") == word.npos;
 }
 
-bool names_leased_key(const PoolPlan& pool, const Command& command, const wire::KeyWalk& keys) {
-  if (names_channels(command.spec)) return false;
-  const auto has_lease = [&](std::string_view key) { return pool.has_lease(key); };
-  if (keys.error() == wire::KeyError::kAskServer)
-    return std::ranges::any_of(command.arguments.subspan(1), has_lease);
-  for (const wire::KeyPosition key : keys) {
-    if (has_lease(command.arguments[key.index])) return true;
+std::optional<std::string_view> first_leased_key(const PoolPlan& pool, const Command& command,
+                                                 const wire::KeyWalk& keys) {
+  if (names_channels(command.spec)) return std::nullopt;
+  const Arguments arguments = command.arguments;
+  for (size_t i = 1; keys.error() == wire::KeyError::kAskServer && i < arguments.size(); ++i) {
+    if (pool.has_lease(arguments[i])) return arguments[i];
   }
-  return false;
+  for (const wire::KeyPosition key : keys) {
+    if (pool.has_lease(arguments[key.index])) return arguments[key.index];
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -62,11 +64,13 @@ DispatchResult LeaseFilter::run(const Command& command, const Next& next) {
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   if (!pool.has_leases()) return next(command);
   const wire::KeyWalk keys(command.spec, command.arguments);
-  if (!names_leased_key(pool, command, keys)) return next(command);
+  const auto leased = first_leased_key(pool, command, keys);
+  if (!leased) return next(command);
 
   const LeaseClass kind = lease_class_of(command);
   if (kind == LeaseClass::kUnchanged) return next(command);
   if (kind == LeaseClass::kRefused) {
+    relay::Tracer::note_key(session, *leased);
     return replies_.refuse_and_abort(
         session,
         fmt::format("ERR '{}' is not available {}on a key under lease_prefixes", command.spec.name,

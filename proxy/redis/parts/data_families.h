@@ -29,7 +29,8 @@ struct DataFamilies {
   Core& relay;
   SharedParts& shared;
 
-  Scripts scripts{relay, shared.failed, shared.replies, shared.forwarder, shared.script_gate};
+  Scripts scripts{
+      relay, shared.failed, shared.replies, shared.forwarder, shared.script_gate, shared.workload};
   ScriptKeyFilter script_key_filter{{relay, shared.script_calls, shared.replies, scripts}};
   PausedWrites paused_writes{relay, shared.failed};
   LearnedCommands learned{relay, shared.replies};

@@ -26,6 +26,7 @@
 #include "proxy/redis/pushes/topics.h"
 #include "proxy/redis/pushes/tracked_keys.h"
 #include "proxy/redis/quorum/quorum_driver.h"
+#include "proxy/redis/workload/workload_recorder.h"
 
 namespace quorate::redis {
 
@@ -39,6 +40,7 @@ struct SharedParts {
   Core& relay;
   FailedQuestions failed;
   OwnReplies replies{relay, failed};
+  WorkloadRecorder workload{relay};
 
   UrgentRequests urgent{relay};
   ScriptCalls script_calls{relay.facts.ended_scripts};

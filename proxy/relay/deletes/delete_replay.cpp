@@ -93,7 +93,7 @@ void DeleteReplay::on_dispatched(Session& session, uint32_t slot, std::string_vi
 }
 
 void DeleteReplay::on_failure(std::string_view note, link::Failure failure) {
-  while (!link::is_clients_own(failure) && !note.empty()) keep(take_from_note(note), true);
+  while (link::is_fleet_failure(failure) && !note.empty()) keep(take_from_note(note), true);
 }
 
 void DeleteReplay::on_session_end(Session& session) {

@@ -21,6 +21,7 @@ struct CommandFacts {
   link::CommandClass command_class = link::CommandClass::kOther;
   std::string_view key{};  ///< one of the command's keys
   uint32_t key_count = 0;
+  bool needs_nothing = false;  ///< the Workload gets only the samples of this command
 };
 
 struct Sample {

@@ -283,6 +283,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="p",kind="refusals"}', values: 0 0 1 0x20}
+    alert_rule_test:
+      - {alertname: QuorateRefusals, eval_time: 1m, exp_alerts: []}
+      - {alertname: QuorateRefusals, eval_time: 19m, exp_alerts: []}
+      - alertname: QuorateRefusals
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'Pool p refuses commands that one plain server would run'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateRefusals.md
+
+  - interval: 1m
+    input_series:
       - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="p",kind="orphans"}', values: 0 1x64}
       - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="q",kind="orphans"}', values: 0x65}
     alert_rule_test:

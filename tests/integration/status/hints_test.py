@@ -5,6 +5,7 @@ import os
 import re
 import resource
 import time
+import tomllib
 from pathlib import Path
 
 import harness
@@ -368,6 +369,19 @@ class Values(HintsTest):
 
 @slow
 class Caches(HintsTest):
+    @slow
+    @covers("refusals")
+    def test_the_keys_of_a_refused_command_go_to_one_shard(self):
+        member = self.one_member([self.redis(), self.redis()])
+        union = ("SUNION", *(f"set:{number}" for number in range(30)))
+        self.answers(member.proxy, [union] * 3)
+        advice = self.follow(self.hint(member.proxy, "refusals:p", "sharded_prefixes"), "--toml")
+        member.pools["p"].update(tomllib.loads(self.ok(advice))["pool"]["p"])
+        member.write_config()
+        self.ok(member.cli("apply", "--yes"))
+        self.assertEqual(self.answers(member.proxy, [union]), [[]])
+        self.assert_repaired(member.proxy)
+
     @covers("unleased_fills")
     def test_a_prefix_that_is_not_cache_aside_leaves_the_list(self):
         member = self.one_member([self.redis()], lease_prefixes=["session:", "user:"])

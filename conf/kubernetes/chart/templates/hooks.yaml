@@ -49,6 +49,9 @@ spec:
             - --delete-orphans  # or a later change would bring old values back
             {{- end }}
             {{- end }}
+            {{- if $.Values.upgrade.allowRefusals }}
+            - --allow-refusals
+            {{- end }}
             {{- if $.Values.upgrade.allowPlaintext }}
             - --allow-plaintext
             {{- end }}

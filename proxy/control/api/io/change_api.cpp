@@ -11,6 +11,8 @@
 #include "proxy/control/changes/planners.h"
 #include "proxy/control/migration/io/migration_survey.h"
 #include "proxy/control/plan/seed.h"
+#include "proxy/control/workload/io/workload_monitor.h"
+#include "proxy/control/workload/prediction.h"
 
 namespace quorate::control {
 
@@ -93,15 +95,37 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
     return steps_->carry_out({.text = "allow the script at this proxy"}, std::move(answer));
   const auto planned = command_of(body);
   if (!planned.ok()) return answer(409, invalid_json(planned.error()));
+  const PoolLayouts before = layouts_in(topology_.map());
+  const PoolLayouts after = layouts_in(map_after(planned.value(), topology_.map()));
+  // `quorate apply` has judged its whole plan.
+  const bool is_judged = request.allow_refusals && !request.fingerprint.empty();
+  if (is_judged || !may_refuse(before, after))
+    return check_and_change(body, planned.value(), std::move(answer));
+  workload_.fetch([=, this](const FleetWorkload& workload) {
+    auto command = command_of(body);  // the map may have changed meanwhile
+    if (!command.ok()) return answer(409, invalid_json(command.error()));
+    const Prediction prediction = predict(workload, before, after, settings_);
+    command.value().traffic = prediction.lines;
+    if (request.allow_refusals || !prediction.has_refusals)
+      return check_and_change(body, command.value(), answer);
+    answer(409, outcome_json(command.value(), admin::CommandOutcome::kInvalid,
+                             std::string("nothing was changed, because ") + kWouldRefuse));
+  });
+}
+
+void ChangeApi::check_and_change(const std::string& body, const OperatorCommand& planned,
+                                 OperatorSteps::Answer answer) {
+  const OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
   // An adoption exchanges the addresses of servers that the pool has already.
   if (request.skips_check || request.action == "pool adopt")
-    return steps_->carry_out(planned.value(), std::move(answer));
+    return steps_->carry_out(planned, std::move(answer));
   // `backend add` may come before its server starts: that server waits, and takes nobody's place.
   const bool needs_answer = request.action == "backend replace" || !request.fingerprint.empty();
-  const auto on_checked = [this, body, answer,
+  const auto on_checked = [this, body, traffic = planned.traffic, answer,
                            needs_answer](const std::vector<ServerCheck::Failure>& failures) {
     auto command = command_of(body);  // the map may have changed during the check
     if (!command.ok()) return answer(409, invalid_json(command.error()));
+    command.value().traffic = traffic;
     const bool is_final = std::ranges::any_of(failures, &ServerCheck::Failure::is_final);
     for (const ServerCheck::Failure& failure : failures) {
       if (failure.is_absent ? needs_answer : !failure.is_warning) {
@@ -116,11 +140,10 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
     steps_->carry_out(std::move(command).value(), answer);
   };
   PlanNeeds needs;
-  needs.add_step(request, planned.value(), topology_.map());
+  needs.add_step(request, planned, topology_.map());
   server_check_.check(settings_, *membership_, std::move(needs),
                       request.fingerprint.empty() ? CheckScope::kCommand : CheckScope::kStepOfApply,
-                      {survey_of(planned.value(), request, settings_, topology_.map())},
-                      on_checked);
+                      {survey_of(planned, request, settings_, topology_.map())}, on_checked);
 }
 
 ServerCheck::Survey ChangeApi::survey_of(const OperatorCommand& command,

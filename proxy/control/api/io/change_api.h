@@ -1,6 +1,7 @@
 // ChangeApi: answers an operator's commands, POST /api/v1/change and POST /api/v1/orphans.
 //
-//   request ─► OperatorCommand ─► this proxy's refusals ─► ServerCheck ─► OperatorSteps ─► group
+//   request ─► OperatorCommand ─► this proxy's refusals ─► predict() ─► ServerCheck ─►
+//   OperatorSteps
 //
 // A component of Process. Called by the admin API.
 #pragma once
@@ -24,6 +25,8 @@
 
 namespace quorate::control {
 
+class WorkloadMonitor;
+
 /// The references must outlive the ChangeApi.
 struct ChangeApiDependencies {
   uv_loop_t* loop_;
@@ -34,6 +37,7 @@ struct ChangeApiDependencies {
   const Resolver& resolver_;
   const ReplicaAdmission& admission_;
   BusyScriptTracker& busy_scripts_;
+  WorkloadMonitor& workload_;
   /// Returns why the process takes no command now, or nullopt.
   const std::function<std::optional<std::string>()> refusal_;
 };
@@ -56,6 +60,8 @@ class ChangeApi final : public Component, ChangeApiDependencies {
   bool is_sweeping() const { return orphan_job_.is_sweeping(); }
 
  private:
+  void check_and_change(const std::string& body, const OperatorCommand& planned,
+                        OperatorSteps::Answer answer);
   /// Returns the command that `body` asks for, or why this proxy refuses it.
   base::Result<OperatorCommand, std::string> command_of(const std::string& body) const;
   /// Returns the check of the keys that would migrate; it is empty if none would.

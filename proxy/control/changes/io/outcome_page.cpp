@@ -29,6 +29,7 @@ admin::ChangeReply change_reply(const OperatorCommand& command, CommandOutcome o
           .outcome = outcome,
           .what = command.text,
           .consequences = command.consequences,
+          .traffic = command.traffic,
           .pool = command.pool,
           .moves_slots_of = command.moves_slots_of,
           .awaits = command.awaits.any() ? std::optional(command.awaits) : std::nullopt,

@@ -110,6 +110,8 @@ void FleetMonitor::on_message(const member::StatsPeer& from, std::string_view by
   if (from.role == PeerRole::kObserver && bytes.size() > StatsReport::kMaxBytes) return;
   auto message = decode_stats(bytes);
   if (!message) return;
+  if (const auto* report = std::get_if<WorkloadReport>(&*message))
+    return workload_.on_report(from, *report);
   if (from.role == PeerRole::kObserver) return on_observer_message(from, std::move(*message));
   if (from.role == PeerRole::kVoter) return on_voter_message(std::move(*message));
   if (auto* part = std::get_if<FleetStats>(&*message))
@@ -157,6 +159,7 @@ std::string FleetMonitor::answer_to(const StatsQuestion& question, bool with_key
     return history_.json(common::monotonic_now(), cluster_time_ms(facts_));
   if (question.topic == StatsQuestion::Topic::kServer)
     return servers_.json(topology_.plan(), question.pool, question.backend);
+  if (question.topic == StatsQuestion::Topic::kWorkload) return with_keys ? workload_.encode() : "";
   FleetStats whole = sum_;
   auto& entries = whole.traffic.entries;
   if (!with_keys) entries.erase(entries.lower_bound({Traffic::Kind::kAllKeys}), entries.end());

@@ -48,6 +48,14 @@ class FleetMonitor final : public Component {
   /// Calls `reader` with the body of a route, as refresh() calls `done`. The body is "" for an
   /// unknown server. REQUIRES: the topic is not kFleet.
   void page(const StatsQuestion& question, VoterAnswers::Reader reader);
+  /// Calls `reader` with the answer of an observer's voter, or with "".
+  void ask_voter(const StatsQuestion& question, VoterAnswers::Reader reader);
+
+  struct WorkloadUpcalls {
+    std::function<void(const member::StatsPeer&, const WorkloadReport&)> on_report;
+    std::function<std::string()> encode;
+  };
+  void set_workload_upcalls(WorkloadUpcalls upcalls) { workload_ = std::move(upcalls); }
 
   const std::vector<SlowPool>& own_slow_pools() const { return slow_pools_; }
   /// Returns a proxy of fleet() that has a slow pool.
@@ -58,7 +66,6 @@ class FleetMonitor final : public Component {
   /// Renews `own_` and `sum_`, and returns the part of this proxy and its observers.
   FleetStats add_up();
   std::optional<uint64_t> link_to_voter() const;
-  void ask_voter(const StatsQuestion& question, VoterAnswers::Reader reader);
   void on_observer_message(const member::StatsPeer& from, StatsMessage message);
   void on_voter_message(StatsMessage message);
   std::string answer_to(const StatsQuestion& question, bool with_keys);
@@ -67,6 +74,7 @@ class FleetMonitor final : public Component {
   const Topology& topology_;
   const StatsCollector& stats_;
   member::Membership* membership_ = nullptr;  ///< nullptr again after close()
+  WorkloadUpcalls workload_;
 
   Traffic keys_;
   uint32_t age_of_keys_ = 0;  ///< in seconds

@@ -18,6 +18,7 @@
 #include "proxy/control/phrases.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/control/timeline/io/cluster_time.h"
+#include "proxy/control/workload/io/workload_monitor.h"
 #include "proxy/member/group_log.h"
 
 namespace quorate::control {
@@ -345,6 +346,7 @@ const IncidentList& IncidentTracker::fresh_incidents() {
       .epoch_seen_ms = epoch_seen_ms_,
       .slow_pools = from_.fleet.own_slow_pools(),
       .slow_proxy = from_.fleet.slow_proxy(),
+      .repeated_refusals = from_.workload.repeated_refusals(),
       .is_overloaded =
           local_health_.is_overloaded(common::monotonic_now()) || host_load_.is_overloaded(),
       .lacks_descriptors = common::monotonic_now() < lacks_descriptors_until_,

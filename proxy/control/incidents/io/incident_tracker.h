@@ -35,6 +35,7 @@
 namespace quorate::control {
 
 class FleetMonitor;
+class WorkloadMonitor;
 
 class IncidentTracker final : public Component {
  public:
@@ -50,6 +51,7 @@ class IncidentTracker final : public Component {
     const ActiveFaults& faults;
     Timeline& timeline;
     const FleetMonitor& fleet;
+    const WorkloadMonitor& workload;
   };
 
   IncidentTracker(const Sources& sources, MapChangeReporter::LostKeys lost_keys)

@@ -55,8 +55,10 @@ class Draw {
     const auto all = choices<Enumeration>();
     target = all[random_.below(all.size())].value;
   }
-  void value(const KeyTraits&, std::vector<std::string>& target) {
+  void value(const KeyTraits& key, std::vector<std::string>& target) {
     target = {"fd00::/8", "10.0.0.0/8"};
+    if (key.validator != nullptr && key.validator(target[0]) && !key.validator("limit"))
+      target = {"limit", "cross_shard eval order:"};
   }
   // Lists and addresses must be distinct, so the code for their tables generates them.
   void value(const KeyTraits&, Address&) {}

@@ -77,7 +77,7 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 4);
   CHECK(keys_of<ClusterSettings>().size() == 19);
-  CHECK(keys_of<PoolSettings>().size() == 85);
+  CHECK(keys_of<PoolSettings>().size() == 86);
   CHECK(keys_of<RuleSettings>().size() == 3);
   CHECK(keys_of<BackendSettings>().size() == 11);
   CHECK(keys_of<TlsSettings>().size() == 10);

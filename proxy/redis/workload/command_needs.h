@@ -1,0 +1,61 @@
+// Adds a Redis command to a Workload, with what it needs from a pool. It asks the functions by
+// which the filters and the routers refuse. The workers call it, and so does `quorate advise` for
+// the lines of MONITOR. Pure.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backends/redis/script_keys.h"
+#include "proxy/redis/common/command.h"
+#include "proxy/relay/workload/workload.h"
+
+namespace quorate::redis {
+
+/// What the text of a script shows about its keys.
+struct ScriptFacts {
+  explicit ScriptFacts(std::string_view text);
+
+  std::string name;
+  bool uses_only_keys = false;
+  bool publishes = false;
+  std::vector<size_t> channels;  ///< the indexes of KEYS that are channels, from 1
+  std::vector<ScriptKey> keys;
+  std::vector<std::string> key_prefixes;  ///< see ScriptAnalysis
+};
+
+struct ObservedCall {
+  const wire::CommandSpec& spec;
+  Arguments arguments;                       ///< as many as `spec` accepts
+  std::string_view hash_tag{};               ///< the pool's setting
+  session::FirstKey* transaction = nullptr;  ///< from WATCH or MULTI on
+  bool is_queued = false;                    ///< after MULTI
+  const ScriptFacts* script = nullptr;       ///< nullptr if the text is not known
+  bool has_script_trace = false;             ///< add_script_command() will follow
+};
+
+/// Returns true if the command works in every pool and on every key, outside a transaction. A
+/// sample of these commands is enough.
+[[gnu::always_inline]] inline bool needs_nothing(wire::RedisCommand id, Arguments arguments) {
+  using enum wire::RedisCommand;
+  if (id == kGet) return true;
+  if (id == kSet) {
+    if (arguments.size() == 3) return true;
+    // EX, PX, EXAT or PXAT
+    const int option = arguments[3].empty() ? 0 : arguments[3][0] | ' ';
+    return arguments.size() == 5 && (option == 'e' || option == 'p');
+  }
+  constexpr size_t kFewKeys = 1000;
+  return id == kSetex || id == kPsetex ||
+         ((id == kMget || id == kMset || id == kDel || id == kUnlink) &&
+          arguments.size() <= kFewKeys);
+}
+
+/// Returns the needs that do not depend on the names of the keys.
+relay::Needs needs_of(const ObservedCall& call);
+void add_command(const ObservedCall& call, relay::Workload& workload);
+/// Adds a command that the script of `call` has run.
+void add_script_command(const ObservedCall& call, Arguments command, relay::Workload& workload);
+
+}  // namespace quorate::redis

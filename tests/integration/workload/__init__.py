@@ -1,0 +1,1 @@
+"""Refusals, `quorate advise`, and the plans that know the traffic."""

@@ -1,0 +1,160 @@
+"""`quorate advise` prints settings that work, and a plan stops before it would refuse a command."""
+
+import hashlib
+import tomllib
+from pathlib import Path
+
+import harness
+from codec.codec_samples import POLICIES
+from harness import slow, wait_until
+from harness.resp import Error, Resp
+from workload.advising import CACHED, RENEW, SHOP, AdviceTest
+
+CONFLICT = "this would refuse EVAL on `order:*`, seen "
+
+
+class Advise(AdviceTest):
+    def test_without_traffic_all_is_unknown(self):
+        proxy, _ = self.redis_pool(1)
+        self.send(proxy, [("PING",), ("CONFIG", "GET", "save")])
+        self.ok(self.command(proxy, "backup", "-p", "p", self.path("backup")))
+        for advice in self.advice(proxy), self.advice_on("OK\n"):
+            self.assertEqual(
+                (advice["shards"]["works"], advice["quorum"]["works"], advice["toml"]), ("unknown", "unknown", "")
+            )
+        plan = self.ok(self.command(proxy, "backend", "add", self.redis().address, "--dry-run"))
+        self.assertIn("the effect on applications is unknown", plan)
+
+    def test_a_proxy_and_a_trace_give_the_same_lists(self):
+        proxy, (server,) = self.redis_pool(1)
+        commands = [
+            *SHOP,
+            ("INCR", "cache:hits:7"),
+            ("SET", "${env:HOME}:1", '\x00"\\'),
+            ("SCAN", 0, "MATCH", "cache:*"),
+        ]
+        self.send(proxy, commands)
+        for advice in self.advice(proxy), self.advice_on(self.trace_of(server, commands)):
+            self.assertEqual((advice["shards"]["commands"], advice["quorum"]["commands"]), (["EVAL"], ["EVAL"]))
+            self.assertEqual(advice["settings"]["encrypt_except"], ["cache:hits:", "order:"])
+            self.assertIn("revokes no lease", str(advice["prefixes"][0]["leases"]))
+            self.assertEqual(
+                list(tomllib.loads(advice["toml"])["pool"].values()), [{"sharded_prefixes": ["$${env:", "cache:"]}]
+            )
+        self.assertRegex(
+            self.ok(self.command(proxy, "advise")), r"watched for .*\n(.*\n)*cache:\* +\d+ +yes +yes +no: INCR"
+        )
+
+    def test_a_file_that_is_no_trace_is_an_error(self):
+        done = harness.run(harness.QUORATE, "advise", "--monitor", "-", stdin="NOAUTH Authentication required.\n")
+        self.assertEqual((done.returncode, done.stdout), (1, ""))
+        self.assertIn("no output of MONITOR: NOAUTH", done.stderr)
+
+    def test_a_script_is_unknown_until_a_proxy_has_seen_its_text(self):
+        proxy, _ = self.redis_pool(1)
+        self.send(proxy, [("EVALSHA", hashlib.sha1(RENEW.encode()).hexdigest(), 1, "lock:1")])
+        self.assertEqual(self.advice(proxy)["shards"]["works"], "unknown")
+        self.send(proxy, [("EVAL", RENEW, 1, "lock:1")])
+        self.assertEqual(self.advice(proxy)["shards"]["works"], "yes")
+
+    def test_one_command_among_many_keys_is_found(self):
+        proxy, _ = self.redis_pool(1)
+        names = [
+            hashlib.md5(b"%d" % n).hexdigest()[:9].translate(str.maketrans("0123456789", "ghijklmnop"))
+            for n in range(1500)
+        ]
+        flood = [(name, f"cache:{word}") for word in names for name in ("GET", "TTL")]
+        self.send(proxy, [*flood, ("INCR", "cache:hits"), ("APPEND", "cache:log", "x" * 300_000), *flood])
+        self.assertEqual(self.advice(proxy)["settings"]["encrypt_except"], ["cache:hits", "cache:log"])
+
+
+class Plans(AdviceTest):
+    def assert_stops(self, done, line):
+        self.assertEqual(done.returncode, 1, done.stdout)
+        self.assertIn(line, done.stdout + done.stderr)
+        self.assertRegex(done.stderr, "nothing was changed")
+        self.assertIn("--allow-refusals", done.stderr)
+
+    def apply(self, member, *flags, **settings):
+        member.pools["p"].update(settings)
+        member.write_config()
+        return member.cli("apply", "--yes", *flags)
+
+    @slow
+    def test_each_kind_of_change_stops(self):
+        first, second = self.redis().address, self.redis().address
+        (member,) = self.found("a", {"backends": [first]})
+        wait_until(member.has_newest_version, "the cluster version")
+        self.send(member.proxy, SHOP)
+        before = self.ok(member.cli("pool", "export"))
+        for words in (
+            ("backend", "add", second),
+            ("backend", "add", second, "--dry-run"),
+            ("backend", "add", second, "--no-migrate", "--skip-check", "--force"),
+            ("pool", "rollout", "--prefix", "order:", "--compress", "read"),
+            ("pool", "rollout", "--prefix", "ord", "--leases", "on"),
+            ("pool", "rule", "add", "order:1", "--to-pool", "other", "--force"),
+        ):
+            self.assert_stops(member.cli(*words, "--yes"), CONFLICT)
+        self.assert_stops(self.apply(member, backends=[first, second]), CONFLICT)
+        self.assertEqual(self.ok(member.cli("pool", "export")), before)
+        self.assertNotIn("order:*", member.get("/api/v1/timeline")[1])
+        self.assertIn(CONFLICT, self.ok(self.apply(member, "--dry-run", "--allow-refusals")))
+        self.assertIn(CONFLICT, self.ok(self.apply(member, "--dry-run", accept_refusals=["cross_shard"])))
+        rollout = lambda prefix: self.ok(
+            member.cli("pool", "rollout", "--prefix", prefix, "--compress", "read", "--dry-run")
+        )
+        self.assertIn("no conflict", rollout("cache:"))
+        self.assertIn("unknown for 'page:'", rollout("page:"))
+
+    def test_without_a_cluster_memcached_gets_its_exception(self):
+        proxy, _ = self.memcached_pool(1)
+
+        def throttle():
+            with harness.connect(proxy.address()) as client:
+                client.sendall(b"set w:page:1 0 0 1 noreply\r\nx\r\nincr w:logins:1 1\r\n")
+                self.assertEqual(client.recv(100), b"NOT_FOUND\r\n")
+
+        def apply(**settings):
+            lines = "".join(f"\n{key} = {harness.toml(value)}" for key, value in settings.items())
+            file = Path(proxy.config)
+            file.write_text(file.read_text().replace("[pool.p]", "[pool.p]" + lines))
+            return self.command(proxy, "apply", "--yes")
+
+        throttle()
+        done = apply(encrypt_prefixes=[""], encrypt="read", encrypt_keys=POLICIES["encrypt_keys"])
+        self.assert_stops(done, "this would refuse INCR on `w:logins:*`")
+        self.ok(apply(encrypt_except=self.advice(proxy)["settings"]["encrypt_except"]))
+        throttle()
+
+    @slow
+    def test_a_sidecars_traffic_outlasts_it_and_the_voters(self):
+        servers = [self.redis() for _ in range(3)]
+        pool = {"backends": [servers[0].address]}
+        members = self.found("abc", pool)
+        sidecar = self.join("s", members[:1], pool, role="observer")
+        sidecar.proxy.wait_until_ready()
+        self.send(sidecar.proxy, SHOP)
+        self.send(members[1].proxy, [("RENAME", "job:1", "job:2")])
+        for one in *members, sidecar:
+            wait_until(
+                lambda: sorted(self.advice(one.proxy)["shards"]["commands"]) == ["EVAL", "RENAME"], "all traffic"
+            )
+        for one in sidecar, *members:
+            one.end()
+        Path(members[0].data_dir, "workload").write_bytes(b"damaged")
+        for one in members:
+            one.start()
+        self.leader(members)
+        member = members[0]
+        wait_until(lambda: self.advice(member.proxy)["shards"]["works"] == "no", "the table of another voter")
+        self.assert_stops(self.apply(member, backends=[one.address for one in servers]), CONFLICT)
+        self.ok(self.apply(member, **tomllib.loads(self.ok(member.cli("advise", "--toml")))["pool"]["p"]))
+        self.assertEqual([one for one in self.send(member.proxy, SHOP) if isinstance(one, Error)], [])
+        for server in servers:
+            with Resp(server.address) as client:
+                self.assertGreater(client.ask("EXISTS", *CACHED), 0)
+
+
+if __name__ == "__main__":
+    harness.main()
