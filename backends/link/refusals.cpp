@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "backends/wire/redis_commands.h"
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/limits.h"
 #include "consensus/base/text.h"
@@ -28,7 +29,9 @@ constexpr auto kRefusalWords = [] {
       {kCrossPool, "live in the same pool"},
       {kCrossPool, "so their pool is unknown"},
       {kCrossPool, "keys of other pools"},
-      {kCrossPool, " another pool"},
+      {kCrossPool, "puts in another pool"},
+      {kCrossPool, "live in another pool"},
+      {kCrossPool, "has written to another pool"},
       {kCrossPool, "the transaction is in pool"},
       {kCrossPool, "use transactions in pool"},
       {kCrossPool, "a rule puts the key in pool"},
@@ -100,12 +103,19 @@ std::optional<RefusalReason> refusal_in(std::string_view error, uint64_t max_val
   return std::nullopt;
 }
 
+std::optional<RefusalReason> refusal_of_guard(std::string_view error) {
+  using enum RefusalReason;
+  const auto reason = refusal_in(error, UINT64_MAX);
+  return reason == kUndeclaredKey || reason == kCrossPool || reason == kConsistency ? reason
+                                                                                    : std::nullopt;
+}
+
 std::optional<RefusalReason> inner_refusal_in(std::string_view reply) {
   if (reply.find("\n-") == reply.npos) return std::nullopt;
   wire::RespCursor cursor(reply);
   for (wire::RespElement element; cursor.read(element);) {
     if (!element.is_error()) continue;
-    if (const auto reason = refusal_in(element.text, UINT64_MAX)) return reason;
+    if (const auto reason = refusal_of_guard(element.text)) return reason;
   }
   return std::nullopt;
 }
@@ -125,7 +135,11 @@ bool is_capability_probe(std::string_view command, std::string_view first_argume
 std::optional<AcceptedRefusal> AcceptedRefusal::parse(std::string_view entry) {
   const auto name = std::ranges::find(kRefusalReasonNames, base::cut_at(entry, ' '));
   if (name == kRefusalReasonNames.end()) return std::nullopt;
-  const std::string_view command = base::cut_at(entry, ' ');
+  std::string command(base::cut_at(entry, ' '));
+  if (const wire::CommandSpec* spec = wire::find_command(command);
+      spec != nullptr && spec->subcommand_count != 0 && !entry.empty()) {
+    command.append("|").append(base::cut_at(entry, ' '));
+  }
   if (entry.ends_with('*')) entry.remove_suffix(1);
   return AcceptedRefusal{static_cast<RefusalReason>(name - kRefusalReasonNames.begin()), command,
                          entry};
@@ -133,6 +147,8 @@ std::optional<AcceptedRefusal> AcceptedRefusal::parse(std::string_view entry) {
 
 bool AcceptedRefusal::matches(RefusalReason its_reason, std::string_view its_command,
                               std::string_view key) const {
+  if (command.find('|') == std::string::npos)
+    its_command = its_command.substr(0, its_command.find('|'));
   return reason == its_reason && key.starts_with(prefix) &&
          (command.empty() || command == "*" || base::equal_ignoring_case(command, its_command));
 }

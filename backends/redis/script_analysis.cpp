@@ -292,6 +292,7 @@ bool may_begin_key(std::span<const LuaToken> tokens, size_t i) {
   // In a format, the rest of the key follows from the first '%' on.
   const std::string_view text = tokens[i].text.substr(0, tokens[i].text.find('%'));
   return tokens[i].kind == LuaToken::Kind::kString && !tokens[i - 1].is("..") &&
+         !tokens[i - 1].is("==") && !tokens[i - 1].is("~=") &&
          (looks_like_key(text) || (tokens[i + 1].is("..") && has_bytes_of_key(text)));
 }
 
@@ -313,10 +314,25 @@ ScriptAnalysis analyze_script(std::string_view script) {
     if (const auto count = leading_keys_of(token)) analysis.key_counts.emplace(token.text, *count);
   }
   for (size_t i = 1; i + 1 < tokens.size() && analysis.key_prefixes.size() < kMaxKeyPrefixes; ++i) {
+    if (tokens[i].kind == LuaToken::Kind::kString && tokens[i].text.starts_with('*') &&
+        !tokens[i - 1].is(".."))
+      analysis.has_bare_star = true;
     if (may_begin_key(tokens, i))
       analysis.key_prefixes.insert(
           tokens[i].text.substr(0, std::min<size_t>(tokens[i].text.find('%'), 128)));
   }
+  const auto spells = [&tokens](std::initializer_list<std::string_view> names) {
+    return std::ranges::any_of(tokens, [names](const LuaToken& token) {
+      return token.kind == LuaToken::Kind::kString && wire::has_word(names, 0, token.text);
+    });
+  };
+  analysis.names_all_keys = spells({"dbsize", "randomkey", "flushdb", "flushall"});
+  analysis.lists_keys = spells({"keys", "scan"});
+  analysis.may_delete_members =
+      spells({"del", "unlink"}) &&
+      spells({"smembers", "sscan", "spop", "sunion", "sinter", "zrange", "zrangebyscore", "lrange",
+              "hkeys", "hvals"}) &&
+      std::ranges::none_of(tokens, [](const LuaToken& token) { return token.is(".."); });
   return analysis;
 }
 

@@ -17,6 +17,12 @@ struct ScriptAnalysis {
   static constexpr uint32_t kAllArguments = INT32_MAX;
 
   bool uses_only_keys = false;
+  bool names_all_keys = false;  ///< it spells DBSIZE, FLUSHDB or the like
+  bool lists_keys = false;      ///< it spells KEYS or SCAN
+  bool has_bare_star = false;   ///< one of its strings begins a pattern with '*'
+  /// It reads the members of a collection and deletes, and joins no strings. So members may be
+  /// keys.
+  bool may_delete_members = false;
   /// The strings of the script that name a command whose keys are its first arguments, each with
   /// the number of these keys. Views into the script; at most 128.
   std::map<std::string_view, uint32_t> key_counts{};

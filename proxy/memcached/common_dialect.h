@@ -82,7 +82,7 @@ class CommonDialect : public relay::Dialect {
         relay::need::kNoEncryption | (needs_plain ? relay::need::kNoCompression : 0);
     const relay::CommandFacts facts = describe(session, 0);
     relay::Workload& workload = relay_.pools.of_key(session, facts.key).workload;
-    workload.add(workload.begin_call(), {facts.name, needs}, relay::pattern_of(facts.key));
+    workload.add_call(workload.rows_of({facts.name, needs}), facts.key);
   }
   bool needs_nothing() const {
     return refused_by_codec(request_, cluster::Feature::kEncrypt).empty();

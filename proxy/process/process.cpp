@@ -140,7 +140,7 @@ Process::Process(RunOptions options)
                    admin_api_}),
       service_(workers_, incident_tracker_),
       state_transfer_({settings_, facts_, topology_, queries_, resolver_, health_checker_.health(),
-                       membership_, pages_}),
+                       membership_, pages_, workload_}),
       takeover_({&loop_, sockets_, listeners_, admin_port_, membership_, state_transfer_},
                 takeover_upcalls()),
       upgrader_({mailbox_, options_.command, phase_, settings_, workers_, sockets_, listeners_,

@@ -145,8 +145,9 @@ class Process {
   MemoryMonitor memory_monitor_;
   control::StatsCollector stats_;
   control::FleetMonitor fleet_{&loop_, buffer_, facts_, topology_, stats_};
-  control::WorkloadMonitor workload_{
-      {settings_, facts_, topology_, queries_, fleet_}, &loop_, [this] { return owns_data_dir(); }};
+  control::WorkloadMonitor workload_{{settings_, facts_, topology_, workers_, queries_, fleet_},
+                                     &loop_,
+                                     [this] { return owns_data_dir(); }};
   control::FaultTracker faults_;
   control::FaultDistributor fault_distributor_;
   control::Discoverer discoverer_;

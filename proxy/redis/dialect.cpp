@@ -35,6 +35,8 @@ RedisDialect::RedisDialect(Core& relay)
     link::Link* link = backend.plain_link(session.flavor, session.id.place);
     if (link != nullptr && link->takes_commands() && link->redis.database == session.database)
         [[likely]] {
+      if (!needs_nothing(spec.id, request_.arguments))
+        shared_.workload.record_lone_key(session, spec, request_.arguments);
       session.last_command = static_cast<uint16_t>(spec.id);
       if (link->redis.awaits_acks) [[unlikely]]
         before_command(relay_, *link, {session, spec, request_.arguments, raw});
@@ -42,8 +44,6 @@ RedisDialect::RedisDialect(Core& relay)
                               {.is_write = !spec.flags.has(CommandFlag::kReadonly),
                                .detail = session.database,
                                .wrong_types = form.wrong_types});
-      if (!needs_nothing(spec.id, request_.arguments))
-        shared_.workload.record_lone_key({session, spec, request_.arguments, raw});
       return true;
     }
   }

@@ -149,7 +149,7 @@ DispatchResult Dispatcher::dispatch(const Command& command) {
   };
   if (session.transaction == nullptr && needs_nothing(command.spec.id, command.arguments))
     return filter();
-  WorkloadRecorder::before_dispatch(command);
+  shared_.workload.before_dispatch(command);
   const DispatchResult progress =
       concerns_audit(command.spec.id) ? dispatch_with_audit(relay_, command, filter) : filter();
   if (progress.is_done()) shared_.workload.record(command);

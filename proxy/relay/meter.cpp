@@ -117,8 +117,7 @@ void Meter::describe(Session& session, Stopwatch& stopwatch) {
     return;
   }
   Workload& workload = pools_.of_key(session, facts.key).workload;
-  workload.begin_call(sample->weight);
-  workload.row_of(workload.rows_of({facts.name}), pattern_of(facts.key)).count += sample->weight;
+  workload.add_call(workload.rows_of({facts.name}), facts.key, sample->weight);
 }
 
 void Meter::on_upload(Session& session, size_t count) {
@@ -133,31 +132,47 @@ void Meter::on_upload(Session& session, size_t count) {
 
 void Meter::judge_error(Session& session, uint32_t slot, std::string_view reply,
                         bool is_from_script) {
-  auto failure = link::failure_of_reply(session.flavor, reply);
-  if (!failure) return;
-  if (is_from_script && link::is_fleet_failure(*failure)) failure = Failure::kClientError;
+  if (const auto failure = link::failure_of_reply(session.flavor, reply)) {
+    count_error(session, slot, reply, *failure, is_from_script);
+  }
+}
+
+[[gnu::noinline]] void Meter::count_error(Session& session, uint32_t slot, std::string_view reply,
+                                          Failure failure, bool is_from_script) {
+  if (is_from_script && link::is_fleet_failure(failure)) failure = Failure::kClientError;
   auto reason = std::exchange(expected_refusal_, std::nullopt);
   if (!reason && (failure == Failure::kClientError || failure == Failure::kClientDenied ||
                   failure == Failure::kClientExecabort || failure == Failure::kRefused)) {
-    reason = link::refusal_in(reply, pools_[session.listener_pool].plan->limits.max_value);
+    reason = is_from_script
+                 ? link::refusal_of_guard(reply)
+                 : link::refusal_in(reply, pools_[session.listener_pool].plan->limits.max_value);
   }
   const bool is_incompatible = reason && count_refusal(session, slot, *reason);
-  count_failure(session, slot, is_incompatible ? Failure::kIncompatible : *failure);
+  count_failure(session, slot, is_incompatible ? Failure::kIncompatible : failure);
 }
 
-void Meter::judge_elements(Session& session, uint32_t slot, std::string_view reply) {
+[[gnu::noinline]] void Meter::judge_elements(Session& session, uint32_t slot,
+                                             std::string_view reply) {
   if (!reply.starts_with('*')) return;
   if (const auto reason = link::inner_refusal_in(reply)) count_refusal(session, slot, *reason);
 }
 
 bool Meter::count_refusal(Session& session, uint32_t slot, link::RefusalReason reason) {
   if (!session.is_application()) return false;
+  session::Transaction* transaction =
+      slot + 1 == session.slots.next() ? session.transaction.get() : nullptr;
+  if (transaction != nullptr && transaction->open && std::exchange(transaction->has_refusal, true))
+    return true;
   const session::CommandTrace* trace = Tracer::trace_of(session, slot);
   CommandText text{.name = {"other"}};
   if (trace != nullptr) text = dialects_.of(session).text_of({trace->bytes.data(), trace->size});
   if (trace != nullptr && trace->key.size != 0) text.key = trace->key.view();
   std::string command =
       base::lower(text.name[0] + (text.name.size() > 1 ? "|" + text.name[1] : ""));
+  if (transaction != nullptr && text.key &&
+      (reason == link::RefusalReason::kCrossShard || reason == link::RefusalReason::kCrossPool)) {
+    command = "multi";  // as in the plans
+  }
   if (command.ends_with("subscribe") && !text.arguments.empty()) text.key = text.arguments.front();
   // The remedy is a setting of the pool that has the key.
   PoolRuntime& pool = text.key && reason != link::RefusalReason::kCrossPool
@@ -305,9 +320,13 @@ std::vector<Sample> Meter::take_samples() {
 
 Workloads Meter::take_workloads() {
   Workloads all;
+  // This frees the rows of keys that are no longer used.
+  const bool begins_anew = turn_.now() - workloads_since_ > std::chrono::hours(1);
+  if (begins_anew) workloads_since_ = turn_.now();
   pools_.for_each([&](PoolRuntime& pool) {
     pool.workload.share_memory(pools_.plan().pools.size());
     Workload counts = pool.workload.take_counts();
+    if (begins_anew) pool.workload.clear_rows();
     if (!counts.kinds().empty()) all.emplace(pool.plan->name, std::move(counts));
   });
   return all;

@@ -106,6 +106,8 @@ class Meter {
   void on_overlap(Session& session);
   void describe(Session& session, session::Stopwatch& stopwatch);
   void judge_error(Session& session, uint32_t slot, std::string_view reply, bool is_from_script);
+  void count_error(Session& session, uint32_t slot, std::string_view reply, link::Failure failure,
+                   bool is_from_script);
   void judge_elements(Session& session, uint32_t slot, std::string_view reply);
   /// Returns false for a probe, and for a client that is no application.
   bool count_refusal(Session& session, uint32_t slot, link::RefusalReason reason);
@@ -130,6 +132,7 @@ class Meter {
   std::vector<Sample> samples_;
   std::vector<std::unique_ptr<session::Stopwatches>> spare_queues_;
   TrafficRecorder recorder_;
+  base::Instant workloads_since_{};
   std::optional<link::RefusalReason> expected_refusal_;
 };
 

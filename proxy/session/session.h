@@ -111,6 +111,7 @@ struct Transaction {
   uint32_t first_slot = 0;        ///< the slot of MULTI
   base::Reservation reservation;  ///< for the copies that EXEC makes of the queued commands
   std::optional<uint32_t> pool;   ///< with Session::routes_keys: the pool of its first command
+  bool has_refusal = false;       ///< relay::Meter counts only the first
   FirstKey first_key;
   std::string_view abort_reason;  ///< a constant; set if the proxy has dropped the commands
 

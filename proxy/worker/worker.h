@@ -85,6 +85,8 @@ class Worker {
   /// Gives away the samples since the previous call.
   void report_samples(std::function<void(std::vector<relay::Sample>)> answer);
   void report_workloads(std::function<void(relay::Workloads)> answer);
+  /// REQUIRES: join() has returned.
+  relay::Workloads take_last_workloads() { return core_.meter.take_workloads(); }
   /// Tells what the real clients have seen since the first call with this drill's number.
   void report_recorded(uint64_t drill, std::function<void(relay::RecordedPools)> answer);
   void take_forwards(std::vector<relay::Forward> forwards);

@@ -20,6 +20,8 @@ from harness.resp import Resp
 
 KEYS = {"encrypt_keys": POLICIES["encrypt_keys"]}
 CACHES = re.compile("mediawiki|django|rails|symfony|Flask|keyv")
+# With these settings, all keys of the cache are in transactions or scripts.
+NO_PLAIN_CACHE = re.compile("'many'|RedisTagAwareAdapter")
 
 
 class AdvisedStage(Stage):
@@ -84,7 +86,7 @@ class AdvisedStage(Stage):
             stops = done.returncode == 1 and "--allow-refusals" in done.stderr
             cells[f"plan: {name}"] = "stops" if stops else self.result_with(shards, **settings)
         if cells["plan: shards"] == "stops" and any(row[:3] == trial[:3] and "three" in row[3] for row in TRIALS):
-            cells["plan: shards"] = "stops needlessly"
+            cells["plan: shards"] = "stops, but would work"
 
         def printed(one):
             return next(iter(tomllib.loads(one["toml"] or "[pool.p]")["pool"].values()))
@@ -96,7 +98,7 @@ class AdvisedStage(Stage):
             lists = {key: value for key, value in advice["settings"].items() if key.startswith(name)}
             cells[name] = self.result_with(3, **printed(advice), **lists, **keys) if lists else "-"
         cells["shards"] = self.shards_with_strings()
-        if CACHES.match(trial.name) and "{k}" not in str(trial.setting) and cells["shards"] != 3:
+        if CACHES.match(trial.name) and not NO_PLAIN_CACHE.search(str(trial.setting)) and cells["shards"] != 3:
             self.problems.append("its cache is not on all shards")
         cells["sharded_prefixes"] = " ".join(printed(advice).get("sharded_prefixes", ["all"]))
         return cells

@@ -7,7 +7,7 @@ from harness.resp import Resp
 from harness.tcp import TcpRelay
 
 ERROR = re.compile(rb"(?:^|\r\n)(?:-|(?=(?:CLIENT|SERVER)_ERROR ))([A-Z_]{3,} [^\r\n]*)")  # of Redis or memcached
-RANDOM = re.compile(rb"[0-9a-z-]{32,}|\d+:[0-9a-f]{12}$")
+RANDOM = re.compile(rb"[0-9a-z-]{32,}|(?<=SESSION:)\w{26}$|\d+:[0-9a-f]{12}$")
 SIZE = {b"list": "LLEN", b"set": "SCARD", b"zset": "ZCARD", b"hash": "HLEN"}
 
 

@@ -160,6 +160,9 @@ bool is_served_by_quorum(const wire::CommandSpec& spec, std::span<const std::str
     return !in_transaction;
   const wire::KeyWalk keys(spec, args);
   if (args.size() + 3 > acceptor::kMaxArguments || keys.size() > kMaxKeys) return false;
+  if (spec.id == RedisCommand::kCopy && wire::has_word(args, 3, "DB") &&
+      !wire::has_word(args, 4, "0"))
+    return false;
   if (spec.id == RedisCommand::kMset || (moves_between_keys(spec.id) && !in_transaction))
     return true;
   if (quorum_class == QuorumClass::kUnsupported || quorum_class == QuorumClass::kTransaction)

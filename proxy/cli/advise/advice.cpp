@@ -73,6 +73,7 @@ class Advisor {
       : pool_(pool), now_ms_(now_ms), uses_(control::uses_in(workload)) {
     plain_.spec.protocol = pool.protocol;
     plain_.spec.placement.hash_tag = pool.placement.hash_tag;
+    std::erase_if(uses_, [](const CommandUse& use) { return use.keys.prefix.starts_with("~q"); });
     widen_numbered_names(uses_);
     std::ranges::stable_sort(uses_, std::greater(), &CommandUse::count);
     std::ranges::copy_if(uses_, std::back_inserter(keyed_), &CommandUse::has_keys);
@@ -80,15 +81,15 @@ class Advisor {
 
   void judge(Advice& advice) const {
     advice.shards = verdict_on(uses_, layout_with(ListKind::kShards, {{""}}));
-    if (auto doubt = control::doubt_about_scripts(uses_)) advice.notes.push_back(*std::move(doubt));
     if (is_redis()) advice.quorum = verdict_on_quorum();
     add_prefixes(keyed_, 0, advice.prefixes);
   }
 
-  void propose(Advice& advice) const {
+  void propose(Advice& advice, bool has_own_ring) const {
     if (keyed_.empty()) return;
     advice.toml = "[pool." + pool_.name + "]\n";
-    propose_shards(advice);
+    if (const auto doubt = control::doubt_about_scripts(uses_)) advice.toml += "# " + *doubt + "\n";
+    if (has_own_ring) propose_shards(advice);
     propose_list(advice, ListKind::kCompression, "compress", "To compress:");
     propose_list(advice, ListKind::kEncryption, "encrypt",
                  "To encrypt, in place of compression and with encrypt_keys:");
@@ -225,8 +226,7 @@ class Advisor {
   bool has_cache(std::string_view prefix) const {
     std::set<std::string_view> keys;
     for (const CommandUse& use : keyed_) {
-      if (!use.keys.prefix.starts_with(prefix) || !is_cache_command(use) || use.needs != 0)
-        continue;
+      if (!use.keys.prefix.starts_with(prefix) || !is_cache_command(use)) continue;
       keys.insert(use.keys.prefix);
       if (use.keys.view().is_wildcard() || keys.size() > 1) return true;
     }
@@ -356,9 +356,15 @@ class Advisor {
     if (list.prefixes.empty() && present.prefixes == Prefixes{""}) list = new_list(kind);
     if (is_optional && list.prefixes.empty()) return;
     if (is_optional) advice.toml += fmt::format("# {}\n", heading);
-    if (!is_optional && kind == ListKind::kEncryption && !conflicts_with(kind, present).empty())
-      advice.toml += "# This ends the encryption of the keys whose commands are refused.\n";
-    const std::string_view start = is_optional ? "# " : "";
+    const bool stores_plaintext =
+        !is_optional && kind == ListKind::kEncryption && !conflicts_with(kind, present).empty();
+    const bool ends_prefix = stores_plaintext && list.prefixes != present.prefixes;
+    if (stores_plaintext) {
+      advice.toml += ends_prefix ? "# A whole prefix would become plaintext. Rather give the "
+                                   "refused commands other keys:\n"
+                                 : "# The servers get the plaintext of the exceptions.\n";
+    }
+    const std::string_view start = is_optional || ends_prefix ? "# " : "";
     add_setting(advice, start, name + "_prefixes", list.prefixes);
     if (!list.exceptions.empty() || !present.exceptions.empty())
       add_setting(advice, start, name + "_except", list.exceptions);
@@ -381,14 +387,15 @@ class Advisor {
 
 }  // namespace
 
-Advice advise(const relay::Workload& workload, const cluster::PoolSpec& pool, uint64_t now_ms) {
+Advice advise(const relay::Workload& workload, const cluster::PoolSpec& pool, uint64_t now_ms,
+              bool has_own_ring) {
   Advice advice{.pool = pool.name,
                 .commands = workload.commands,
                 .watched_ms = workload.watched_ms,
                 .refusals = control::refusal_replies(workload, true)};
   const Advisor advisor(workload, pool, now_ms);
   advisor.judge(advice);
-  advisor.propose(advice);
+  advisor.propose(advice, has_own_ring);
   return advice;
 }
 

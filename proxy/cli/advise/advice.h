@@ -53,7 +53,8 @@ struct Advice {
               settings, toml)
 };
 
-/// `pool` has the present settings.
-Advice advise(const relay::Workload& workload, const cluster::PoolSpec& pool, uint64_t now_ms);
+/// `pool` has the present settings. A pool with discovery has no ring of its own.
+Advice advise(const relay::Workload& workload, const cluster::PoolSpec& pool, uint64_t now_ms,
+              bool has_own_ring);
 
 }  // namespace quorate::cli

@@ -16,7 +16,6 @@
 #include "proxy/cli/advise/monitor_trace.h"
 #include "proxy/cli/apply/comparison.h"
 #include "proxy/cli/table.h"
-#include "proxy/common/clock.h"
 #include "proxy/control/phrases.h"
 
 namespace quorate::cli {
@@ -25,13 +24,11 @@ namespace {
 
 volatile std::sig_atomic_t is_trace_interrupted = 0;
 
-/// Calls `take` with each line, until the input or the time ends, or Ctrl-C. Returns errno, or 0.
-int read_trace_lines(int descriptor, std::optional<base::Duration> duration,
-                     const std::function<void(std::string_view)>& take) {
-  const base::Instant end = duration ? common::monotonic_now() + *duration : base::kNever;
+/// Calls `take` with each line, until the input ends, or Ctrl-C. Returns errno, or 0.
+int read_trace_lines(int descriptor, const std::function<void(std::string_view)>& take) {
   std::string line;
   std::string buffer(limits::kReadBytes, '\0');
-  while (is_trace_interrupted == 0 && common::monotonic_now() < end) {
+  while (is_trace_interrupted == 0) {
     pollfd input{descriptor, POLLIN, 0};
     if (::poll(&input, 1, 100) <= 0) continue;
     const ssize_t size = ::read(descriptor, buffer.data(), buffer.size());
@@ -62,7 +59,7 @@ OrExitCode<std::vector<Advice>> advice_on_trace(const AdviseOptions& options, st
   const int descriptor =
       options.monitor == "-" ? STDIN_FILENO : ::open(options.monitor.c_str(), O_RDONLY | O_CLOEXEC);
   std::signal(SIGINT, [](int) { is_trace_interrupted = 1; });
-  const int error = descriptor < 0 ? errno : read_trace_lines(descriptor, options.duration, take);
+  const int error = descriptor < 0 ? errno : read_trace_lines(descriptor, take);
   std::signal(SIGINT, SIG_DFL);
   ::close(descriptor);
   if (error != 0 || (skipped != 0 && trace.now_ms() == 0)) {
@@ -71,7 +68,7 @@ OrExitCode<std::vector<Advice>> advice_on_trace(const AdviseOptions& options, st
         << "\n";
     return base::Failure{int{kExitFailed}};
   }
-  Advice advice = advise(trace.finish(), pool, trace.now_ms());
+  Advice advice = advise(trace.finish(), pool, trace.now_ms(), true);
   if (skipped != 0) {
     advice.notes.push_back(fmt::format("unknown: {} without a command, such as: {}",
                                        base::counted(skipped, "line"), first_skipped));
@@ -106,7 +103,8 @@ OrExitCode<std::vector<Advice>> advice_on_pools(const AdviseOptions& options, st
   std::vector<Advice> all;
   for (const auto& [name, spec] : pools) {
     if (!options.pool.empty() && name != options.pool) continue;
-    all.push_back(advise(workload.value().of(name), spec, workload.value().now_ms));
+    all.push_back(advise(workload.value().of(name), spec, workload.value().now_ms,
+                         map.value().find_pool(name) != nullptr));
     if (!workload.value().gaps.empty())
       all.back().notes.push_back("unknown: the traffic of " +
                                  control::listed(workload.value().gaps));
@@ -123,9 +121,9 @@ void write_some_lines(const std::vector<std::string>& lines, std::ostream& out) 
     out << "  - and " << lines.size() - kMaxLines << " more (-o json)\n";
 }
 
-void write_compatibility(std::string_view subject, const Compatibility& verdict,
-                         std::ostream& out) {
-  out << subject << ": " << common::json_name(verdict.works) << "\n";
+void write_compatibility(std::string_view subject, const Compatibility& verdict, std::ostream& out,
+                         std::string_view condition = "") {
+  out << subject << ": " << common::json_name(verdict.works) << condition << "\n";
   write_some_lines(verdict.conflicts, out);
   write_some_lines(verdict.notes, out);
 }
@@ -162,7 +160,11 @@ void write_advice(const Advice& advice, const AdviseOptions& options, std::ostre
       base::format_duration_ms(advice.watched_ms), base::counted(advice.commands, "command"));
   write_some_lines(advice.notes, out);
   out << "\n";
-  write_compatibility("works on several shards", advice.shards, out);
+  const bool has_list = std::ranges::any_of(advice.settings, [](const auto& one) {
+    return one.first == "sharded_prefixes" && !one.second.empty();
+  });
+  write_compatibility("works on several shards", advice.shards, out,
+                      has_list ? ", only with the sharded_prefixes below" : "");
   if (advice.quorum) write_compatibility("works in quorum", *advice.quorum, out);
   write_prefix_table(advice, out);
   Table refusals({"REFUSED", "REASON", "KEYS", "COUNT", "LAST"});

@@ -2,10 +2,8 @@
 #pragma once
 
 #include <iosfwd>
-#include <optional>
 #include <string>
 
-#include "consensus/base/time.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/apply/comparison.h"
 #include "proxy/cli/output_form.h"
@@ -17,7 +15,6 @@ struct AdviseOptions {
   std::string admin = kDefaultAdmin;
   std::string pool{};     ///< empty for all pools. With a trace: the name in the TOML
   std::string monitor{};  ///< the file of a trace, "-" for standard input, or empty
-  std::optional<base::Duration> duration{};  ///< how long to read the trace
   bool prints_only_toml = false;
   OutputForm form = OutputForm::kTable;
 };

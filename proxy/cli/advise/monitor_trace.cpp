@@ -106,8 +106,11 @@ void MonitorTrace::add_of_client(const std::string& client, redis::Arguments wor
                       .transaction = transaction != nullptr ? &transaction->first_key : nullptr,
                       .is_queued = is_queued,
                       .script = script_of(spec, words),
-                      .has_script_trace = true},
+                      .has_script_trace = true,
+                      .follows_get = readers_.erase(client) != 0},
                      recent_);
+  if (readers_.size() >= kMaxTraceEntries) readers_.clear();
+  if (spec.id == kGet || spec.id == kMget) readers_.insert(client);
   if (spec.id == kExec || spec.id == kDiscard || spec.id == kReset ||
       (spec.id == kUnwatch && !is_queued)) {
     transactions_.erase(client);

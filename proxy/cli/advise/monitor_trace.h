@@ -42,6 +42,7 @@ class MonitorTrace {
   const std::string hash_tag_;
   relay::Workload recent_;  // since `merged_ms_`
   relay::Workload sum_;
+  std::set<std::string> readers_;  // the clients whose last command was GET or MGET
   std::set<std::string> guessed_;
   std::string guessed_name_;
   uint64_t first_ms_ = 0;

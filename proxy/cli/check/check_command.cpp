@@ -68,8 +68,9 @@ void note_scripts(const config::Settings& settings, const CheckOptions& options,
       continue;
     }
     to << options.file << ": note: [pool." << pool.name
-       << "] has several backends: a script or function must name its keys in KEYS, or give them "
-          "the same hash tag. "
+       << "] has several backends: a script or function must name its "
+       << (pool.placement_spec().shards_all_keys() ? "" : "sharded ")
+       << "keys in KEYS, or give them the same hash tag. "
        << (pool.limits.check_script_keys
                ? "Its call on another key fails."
                : "Another key is read and written on the wrong backend, without an error.")

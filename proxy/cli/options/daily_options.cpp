@@ -93,14 +93,11 @@ void add_advise_command(CLI::App& app, int& result) {
   auto* advise =
       app.add_subcommand("advise", "say which settings work for the applications' traffic");
   advise->add_option("-p,--pool", options->pool, "only this pool");
-  auto* monitor = advise
-                      ->add_option("--monitor", options->monitor,
-                                   "read the output of redis-cli MONITOR, and ask no proxy;\n"
-                                   "- is standard input")
-                      ->type_name("FILE");
-  add_time_option(*advise, "--for", options->duration,
-                  "read only for this time (default: until the end, or Ctrl-C)")
-      ->needs(monitor);
+  advise
+      ->add_option("--monitor", options->monitor,
+                   "read the output of redis-cli MONITOR, and ask no proxy;\n"
+                   "- is standard input")
+      ->type_name("FILE");
   auto* toml = advise->add_flag("--toml", options->prints_only_toml, "print only the settings");
   add_admin_option(*advise, options->admin);
   add_output_option(*advise, options->form)->excludes(toml);

@@ -169,7 +169,8 @@ void assess_leases(const Situation& situation, const relay::PoolPlan& pool,
        .pool = pool.name,
        .what = "stores nothing for a SET without a miss",
        .advice = "if these keys are cache-aside, let writers use DEL, and keep each fill below "
-                 "lease_timeout; if not, take the prefix out of lease_prefixes in each proxy's "
+                 "lease_timeout; if not, list them in lease_except, or take the prefix out of "
+                 "lease_prefixes in each proxy's "
                  "file, then",
        .command = "quorate apply " + situation.config_file + situation.admin_option},
       findings);

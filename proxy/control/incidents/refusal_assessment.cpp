@@ -20,7 +20,7 @@ std::optional<Finding> assess_refusals(const Situation& situation, const std::st
        .advice = fmt::format(
            "{}. If the application can do without, add \"{} {}\" to accept_refusals. For settings "
            "that work",
-           remedy_for(*worst.refusal), link::name_of(*worst.refusal), worst.command),
+           remedy_for(*worst.refusal), link::name_of(*worst.refusal), command_text(worst.command)),
        .command = "quorate advise" + situation.pool_options(pool),
        .hits_all_proxies = true},
       Certainty::kAgreed};

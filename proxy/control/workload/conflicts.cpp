@@ -78,6 +78,8 @@ std::string frequency_text(const CommandUse& use, uint64_t now_ms) {
 }
 
 std::string_view why_in_conflict(const CommandUse& use) {
+  if (use.lacks_script && use.needs_any(need::kComputed))
+    return "no proxy has seen the text of the script";
   switch (*use.refusal) {
     case RefusalReason::kCrossShard:
       if (!use.has_keys()) return "it needs all keys on one server";
@@ -86,7 +88,9 @@ std::string_view why_in_conflict(const CommandUse& use) {
     case RefusalReason::kUndeclaredKey:
       return use.needs_any(need::kComputed) ? "it may use keys that it does not declare"
                                             : "it uses keys that it does not declare";
-    case RefusalReason::kCrossPool: return "its keys would be in several pools";
+    case RefusalReason::kCrossPool:
+      return use.needs_any(need::kOwnPool) ? "it works only in the client's own pool"
+                                           : "its keys would be in several pools";
     case RefusalReason::kCompression: return "it does not work under compress_prefixes";
     case RefusalReason::kEncryption: return "it does not work under encrypt_prefixes";
     case RefusalReason::kLeases: return "it does not work under lease_prefixes";
@@ -100,9 +104,11 @@ std::string_view why_in_conflict(const CommandUse& use) {
 
 std::vector<CommandUse> uses_in(const relay::Workload& workload) {
   std::vector<CommandUse> uses;
+  std::map<std::string_view, uint64_t> crossings;  // by command
   std::set<std::string_view> known_scripts;
   for (const auto& [kind, rows] : workload.kinds()) {
     for (const relay::Workload::Row& row : rows) {
+      if (kind.refusal == RefusalReason::kCrossShard) crossings[kind.command] += row.count;
       if (kind.needs == need::kKnownScript) {
         if (row.keys.suffix == relay::Suffix::kNone) known_scripts.insert(row.keys.prefix);
       } else if (!kind.refusal && !link::is_capability_probe(kind.command, "")) {
@@ -116,7 +122,10 @@ std::vector<CommandUse> uses_in(const relay::Workload& workload) {
   for (CommandUse& use : uses) {
     if (use.needs_any(need::kMissBefore) && !may_follow_misses(use, uses))
       use.needs |= need::kNoLeases;
+    const auto refused = crossings.find(use.command);
+    use.always_crosses = refused != crossings.end() && refused->second >= use.count;
     if (!use.needs_any(need::kUnknownScript)) continue;
+    use.lacks_script = true;
     use.needs ^= need::kUnknownScript;
     use.needs |= need::kComputed | need::kNoPolicy | need::kNoQuorum;
     use.keys = std::exchange(use.others, {});
@@ -219,8 +228,10 @@ std::optional<RefusalReason> ConflictFinder::conflict_of(const CommandUse& use) 
     });
   };
   const auto separates = [&](auto property) {
+    const auto changes = [&](auto key) { return property(after_, key) != property(before_, key); };
     return is_mixed(use, [&](std::string_view key) { return property(after_, key); }) &&
-           !is_mixed(use, [&](std::string_view key) { return property(before_, key); });
+           (std::ranges::any_of(examples_of(use.keys), changes) ||
+            std::ranges::any_of(examples_of(use.others), changes));
   };
   const auto is_refused_by = [&](relay::Needs without, auto has) {
     return (use.needs_any(without) && gains(has)) ||
@@ -231,11 +242,19 @@ std::optional<RefusalReason> ConflictFinder::conflict_of(const CommandUse& use) 
   if (use.needs_any(need::kNoLeases) && gains(is_leased)) return RefusalReason::kLeases;
   if (use.needs_any(need::kOneShard | need::kHashTag) && separates(other_pool_of))
     return RefusalReason::kCrossPool;
+  const auto leaves = [this](std::string_view key) {
+    return !other_pool_of(after_, key).empty() && other_pool_of(before_, key).empty();
+  };
+  if (use.needs_any(need::kOwnPool) &&
+      (use.has_keys() ? std::ranges::any_of(examples_of(use.keys), leaves)
+                      : std::ranges::any_of(boundaries_, leaves))) {
+    return RefusalReason::kCrossPool;
+  }
   if (!crosses_shards(use, after_)) return std::nullopt;
   // Declared keys pass while they happen to be on one shard. Undeclared keys never do.
   const bool is_declared = !use.needs_any(kOfOtherKeys);
   if (crosses_shards(use, before_) && !gains(is_sharded) &&
-      !(moves_keys_ && is_declared && use.has_keys())) {
+      !(moves_keys_ && is_declared && use.has_keys() && !use.always_crosses)) {
     return std::nullopt;
   }
   return is_declared ? RefusalReason::kCrossShard : RefusalReason::kUndeclaredKey;
@@ -315,7 +334,8 @@ std::vector<CommandUse> summarize(std::span<const CommandUse> conflicts) {
 
 bool is_accepted(const CommandUse& use, std::span<const std::string> entries) {
   return std::ranges::any_of(entries, [&use](const std::string& entry) {
-    const auto accepted = link::AcceptedRefusal::parse(entry);
+    auto accepted = link::AcceptedRefusal::parse(entry);
+    if (accepted) accepted->prefix = relay::pattern_of(accepted->prefix).prefix;
     return accepted && accepted->matches(*use.refusal, use.command, use.keys.prefix);
   });
 }
@@ -374,6 +394,11 @@ std::optional<std::string> doubt_about_scripts(std::span<const CommandUse> uses)
   const auto script =
       std::ranges::find_if(uses, [](const auto& use) { return use.needs_any(need::kComputed); });
   if (script == uses.end()) return std::nullopt;
+  if (script->lacks_script) {
+    return "unknown: the keys of " + use_text(*script) +
+           ", whose text no proxy has seen. On several shards, its client must send the text after "
+           "NOSCRIPT";
+  }
   return "unknown: the keys that " + use_text(*script) +
          " may use without declaring them. A trace of MONITOR shows them: quorate advise --monitor";
 }

@@ -16,6 +16,9 @@ namespace quorate::control {
 
 /// One row of a Workload, with its kind.
 struct CommandUse : relay::CommandKind, relay::Workload::Row {
+  bool lacks_script = false;    ///< no proxy has seen the text
+  bool always_crosses = false;  ///< each call was refused for its shards
+
   bool needs_any(relay::Needs some) const { return (needs & some) != 0; }
   bool has_keys() const {
     return keys.suffix != relay::Suffix::kNoKey && !needs_any(relay::need::kNotOfKeys);

@@ -54,6 +54,29 @@ void add_conflict_lines(const std::vector<CommandUse>& conflicts, std::string_vi
   if (rows.size() > kMaxLines) lines.push_back(fmt::format("and {} more", rows.size() - kMaxLines));
 }
 
+/// Names the exceptions that avoid conflicts, where such keys are only a part of their prefix.
+void add_exception_lines(const std::vector<CommandUse>& conflicts,
+                         const cluster::KeyPolicies& policies, std::vector<std::string>& lines) {
+  using enum link::RefusalReason;
+  std::map<std::string_view, std::vector<std::string>> exceptions;  // by the key of the file
+  for (const CommandUse& one : conflicts) {
+    const std::string& prefix = one.keys.prefix;
+    if (prefix.empty()) continue;
+    const std::string_view wider(prefix.data(), prefix.size() - 1);
+    if (one.refusal == kCompression && policies.of(wider).compress)
+      exceptions[cluster::kCompressExceptions.key].push_back(prefix);
+    if (one.refusal == kEncryption && policies.of(wider).encrypt)
+      exceptions[cluster::kEncryptExceptions.key].push_back(prefix);
+    if (one.refusal == kLeases && policies.lease_prefix_number(wider) != 0)
+      exceptions[cluster::kLeaseExceptions.key].push_back(prefix);
+  }
+  for (const auto& [key, prefixes] : exceptions) {
+    std::vector<std::string> names = ring::shortest_prefixes(prefixes);
+    std::ranges::transform(names, names.begin(), quoted_prefix);
+    lines.push_back(fmt::format("{} can exempt {}", key, listed(names)));
+  }
+}
+
 /// Says how far the absence of conflicts can be trusted.
 void add_coverage_lines(const ConflictFinder& change, const std::vector<CommandUse>& uses,
                         const relay::Workload& workload, const std::string& pool,
@@ -143,6 +166,7 @@ Prediction predict(const FleetWorkload& workload, const PoolLayouts& before,
     add_conflict_lines({conflicts.begin(), accepted}, where, workload.now_ms, lines);
     add_conflict_lines({accepted, conflicts.end()}, where + "; accept_refusals has it",
                        workload.now_ms, lines);
+    add_exception_lines({conflicts.begin(), accepted}, layout.spec.policies, lines);
     prediction.has_refusals = prediction.has_refusals || accepted != conflicts.begin();
     if (change.adds_leases({"", relay::Suffix::kAny}))
       lines.emplace_back("unknown: whether the keys that get leases are only cache-aside keys");

@@ -47,6 +47,7 @@ struct UpgradeFormat {
   static void fields(auto& io, Is<ReadySince> auto& m) { io(m.time_ms); }
   static void fields(auto& io, Is<Stages> auto& m) { io(m.encoded); }
   static void fields(auto& io, Is<Databases> auto& m) { io(m.text); }
+  static void fields(auto& io, Is<Workloads> auto& m) { io(m.encoded); }
   static void fields(auto& io, Is<Waiting> auto& m) { io(m.reason); }
   static void fields(auto& io, Is<Ready> auto& m) { io.list(m.warnings, sizeof(uint32_t)); }
   static void fields(auto& io, Is<Script> auto& m) { io(m.pool, m.body); }

@@ -102,10 +102,14 @@ struct Stages {
 struct Databases {
   std::string text;
 };
+/// Comes before the Commit, from cluster version 4 on: see control::encode_workload().
+struct Workloads {
+  std::string encoded;
+};
 
 using Message =
     std::variant<Hello, Socket, ErrorOutput, Offer, Subscribed, Waiting, Ready, Script, Commit,
-                 Serving, session::MovedClient, Received, ReadySince, Stages, Databases>;
+                 Serving, session::MovedClient, Received, ReadySince, Stages, Databases, Workloads>;
 
 std::string encode(const Message& message);
 base::Result<Message, base::DecodeError> decode(std::string_view bytes);

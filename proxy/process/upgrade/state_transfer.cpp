@@ -9,6 +9,7 @@
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/apply/reload_lines.h"
 #include "proxy/control/plan/seed.h"
+#include "proxy/control/workload/io/workload_monitor.h"
 #include "proxy/member/cluster_member.h"
 
 namespace quorate::process {
@@ -88,6 +89,7 @@ void StateTransfer::send_offer(upgrade::Offer offer, upgrade::Channel& channel) 
   if (topology_.map().cluster_version >= 4)
     channel.send(upgrade::Databases{control::databases_of(settings_)});
   channel.send(offer);
+  workload_.collect([] {});  // for send_commit()
 }
 
 void StateTransfer::send_commit(upgrade::Channel& channel) {
@@ -106,6 +108,10 @@ void StateTransfer::send_commit(upgrade::Channel& channel) {
   if (std::string stages = topology_.minimum_stages().encode();
       !stages.empty() && topology_.map().cluster_version >= kVersionOfStages) {
     channel.send(upgrade::Stages{std::move(stages)});
+  }
+  if (std::string workloads = control::encode_workload(workload_.sum());
+      topology_.map().cluster_version >= 4 && workloads.size() < upgrade::kMaxMessageBytes / 2) {
+    channel.send(upgrade::Workloads{std::move(workloads)});
   }
   channel.send(commit);
 }
@@ -211,6 +217,10 @@ void StateTransfer::on_script(const upgrade::Script& script) {
 
 void StateTransfer::on_stages(const upgrade::Stages& stages) {
   topology_.minimum_stages().inherit(stages.encoded);
+}
+
+void StateTransfer::on_workloads(const upgrade::Workloads& workloads) {
+  workload_.inherit(workloads.encoded);
 }
 
 void StateTransfer::on_commit(const upgrade::Commit& commit) {

@@ -26,6 +26,7 @@ struct StateTransferDependencies {
   const control::Health& health_;
   const MembershipDriver& membership_;
   AdminPages& pages_;
+  control::WorkloadMonitor& workload_;
 };
 
 class StateTransfer : StateTransferDependencies {
@@ -54,6 +55,7 @@ class StateTransfer : StateTransferDependencies {
   std::optional<std::string> blocker(const upgrade::Offer& offer);
   void on_script(const upgrade::Script& script);
   void on_stages(const upgrade::Stages& stages);
+  void on_workloads(const upgrade::Workloads& workloads);
   void on_commit(const upgrade::Commit& commit);
 
  private:

@@ -62,6 +62,8 @@ void Takeover::on_message(upgrade::Message message, common::Descriptor descripto
     state_.on_script(*script);
   } else if (const auto* stages = std::get_if<upgrade::Stages>(&message)) {
     state_.on_stages(*stages);
+  } else if (const auto* workloads = std::get_if<upgrade::Workloads>(&message)) {
+    state_.on_workloads(*workloads);
   } else if (std::holds_alternative<upgrade::Commit>(message) && stage_ == Stage::kReady) {
     on_commit(std::get<upgrade::Commit>(message));
   } else if (client != nullptr && stage_ == Stage::kServing) {

@@ -21,6 +21,8 @@ DispatchResult QuorumDataCommands::submit(const Command& command) {
   if (names_reserved_key(command)) return replies_.refuse(session, kReservedKey);
   const auto refusal = quorum_command_.assign(command.spec, command.arguments,
                                               relay_.pools[session.pool].plan->name);
+  if (refusal == "ERR DB index is out of range")
+    relay_.meter.expect_refusal(link::RefusalReason::kDatabase);
   if (refusal) return replies_.refuse(session, *refusal);
   return submit_operation(session, quorum_command_);
 }

@@ -29,6 +29,7 @@ namespace {
 
 /// So many digits of its SHA1 tell a script from the others.
 constexpr size_t kScriptNameStart = 12;
+constexpr size_t kMaxChannels = 16;
 constexpr relay::Needs kNeedsOfScriptKey = need::kNoPolicy | need::kNoQuorum;
 
 std::string_view before_wildcard(std::string_view glob) {
@@ -37,7 +38,8 @@ std::string_view before_wildcard(std::string_view glob) {
 
 /// Returns the KEYS of a script.
 Arguments declared_keys(const ObservedCall& call) {
-  const size_t count = base::parse_integer<size_t>(call.arguments[2]).value_or(0);
+  const std::string_view number = call.arguments[2];
+  const size_t count = number == "1" ? 1 : base::parse_integer<size_t>(number).value_or(0);
   return call.arguments.subspan(3, count <= call.arguments.size() - 3 ? count : 0);
 }
 
@@ -86,12 +88,13 @@ class CallRows {
 
   void add_keys(const wire::KeyWalk& keys, relay::Needs needs) {
     const std::string_view first = call_.arguments[keys.front()];
+    const std::string_view tag = hashed(first);
     KeyPatternView second;
     for (const wire::KeyPosition position : keys) {
       const std::string_view key = call_.arguments[position.index];
       if (key == first || (is_sent_in_parts() && !joins_transaction())) continue;
       second = pattern_of(key);
-      needs |= hashed(key) == hashed(first) ? need::kHashTag : need::kOneShard;
+      needs |= hashed(key) == tag ? need::kHashTag : need::kOneShard;
     }
     relay::Workload::Rows& rows = workload_.rows_of({call_.spec.name, needs});
     const KeyPatternView of_first = pattern_of(first);
@@ -101,6 +104,21 @@ class CallRows {
         workload_.add(number_, rows, pattern_of(call_.arguments[position.index]), of_first);
     }
     if (joins_transaction()) add_to_transaction(first, *call_.transaction);
+  }
+
+  /// A command without a key is for the client's own pool, and a transaction is in one pool.
+  void add_keyless_to_transaction() {
+    session::FirstKey& first = *call_.transaction;
+    first.has_keyless = true;
+    if (first.call != 0)
+      workload_.add(first.call, {"multi", need::kOwnPool}, pattern_of(first.start.view()));
+  }
+
+  void add_queued_script_without_keys() {
+    const bool is_routed = call_.script == nullptr || !call_.script->uses_only_keys;
+    if (const auto key = is_routed ? routing_key() : std::nullopt)
+      add_to_transaction(*key, *call_.transaction);
+    add_keyless_to_transaction();
   }
 
   void add_sort_patterns(const wire::CommandSpec& spec, Arguments sort) {
@@ -187,8 +205,9 @@ class CallRows {
   void add_to_transaction(std::string_view key, session::FirstKey& first) {
     const auto hash = [](auto bytes) { return ring::hash_of(ring::HashKind::kXxh3, bytes); };
     if (first.call == 0) {
-      first = {.call = number_, .hash = hash(key), .tag_hash = hash(hashed(key))};
-      return first.start.assign(key);
+      first = {number_, hash(key), hash(hashed(key)), first.has_keyless};
+      first.start.assign(key);
+      if (first.has_keyless) add_keyless_to_transaction();
     }
     if (hash(key) == first.hash) return;
     const bool is_tied = hash(hashed(key)) == first.tag_hash;
@@ -206,9 +225,20 @@ class CallRows {
     if (own_keys().empty()) add(needs, first ? namespace_of(*first) : KeyPatternView());
     for (const std::string_view key : own_keys()) add(needs, namespace_of(key));
     for (const std::string_view word : script_arguments()) {
-      if (!is_tagged && looks_like_key(word)) add(needs, namespace_of(word));
+      if (!looks_like_key(word) || (is_tagged && has_tag(word))) continue;
+      const KeyPatternView keys = namespace_of(word);
+      if (is_tagged && !keys.prefix.ends_with(':')) continue;  // a token, or an id
+      add(kNeedsOfScriptKey | need::kComputed | need::kOneShard, keys);
+      if (is_tagged) add(need::kComputed | need::kOneShard, pattern_of(*first));
     }
     if (call_.script == nullptr) return;
+    const auto is_bare_star = [](std::string_view word) { return word.starts_with('*'); };
+    if (call_.script->names_all_keys) add(need::kComputed | need::kOneBackend, {});
+    if (call_.script->may_use_any_key ||
+        (call_.script->lists_keys &&
+         std::ranges::any_of(call_.arguments.subspan(3), is_bare_star))) {
+      add_undeclared("", false, need::kComputed);
+    }
     for (const std::string& prefix : call_.script->key_prefixes) {
       // The unknown rest of the key may have the hash tag, if the prefix opens one.
       if (!is_tagged || !prefix.ends_with(call_.hash_tag[0]))
@@ -243,6 +273,9 @@ void add_command_without_keys(const ObservedCall& call, relay::Workload& workloa
   if (wire::administers(call.spec)) return;
   relay::Needs needs = quorum_serves(call) ? 0 : need::kNoQuorum;
   if (call.is_queued && needs_all_backends(call.spec, call.arguments)) needs |= need::kOneBackend;
+  if (id == kWait || call.spec.name == "waitaof") needs |= need::kOwnPool;
+  if (call.is_queued && id != kMulti && id != kExec && id != kDiscard)
+    CallRows(call, workload, workload.begin_call(0)).add_keyless_to_transaction();
   if (needs != 0) add(1, needs, {});
 }
 
@@ -254,9 +287,14 @@ ScriptFacts::ScriptFacts(std::string_view text)
       keys(keys_in_script(text)) {
   const ScriptAnalysis analysis = analyze_script(text);
   uses_only_keys = analysis.uses_only_keys;
+  names_all_keys = analysis.names_all_keys;
+  lists_keys = analysis.lists_keys;
+  may_use_any_key = analysis.may_delete_members || (lists_keys && analysis.has_bare_star);
   key_prefixes.assign(analysis.key_prefixes.begin(), analysis.key_prefixes.end());
   if (!publishes) return;
-  for (const size_t index : channels_of_script(text)) channels.push_back(index);
+  for (const size_t index : channels_of_script(text.substr(0, limits::kReadBytes))) {
+    if (channels.size() < kMaxChannels) channels.push_back(index);
+  }
 }
 
 relay::Needs needs_of(const ObservedCall& call) {
@@ -277,8 +315,10 @@ relay::Needs needs_of(const ObservedCall& call) {
   }
   if (call.spec.id == wire::RedisCommand::kSetnx ||
       (call.spec.id == wire::RedisCommand::kSet && wire::has_word(call.arguments, 3, "NX"))) {
-    needs |= need::kMissBefore;
+    needs |= need::kMissBefore | (call.follows_get ? 0 : need::kNoLeases);
   }
+  if (call.script != nullptr ? call.script->publishes : call.spec.name.starts_with("fcall"))
+    needs |= need::kOwnPool;
   if (!quorum_serves(call)) needs |= need::kNoQuorum;
   return needs;
 }
@@ -303,6 +343,7 @@ void add_command(const ObservedCall& call, relay::Workload& workload) {
   } else if (!quorum_serves(call) && (call.script != nullptr || call.has_script_trace)) {
     rows.add(need::kNoQuorum, {});
   }
+  if (!has_keys && call.is_queued) rows.add_queued_script_without_keys();
   if (is_script && !call.has_script_trace) rows.add_script();
 }
 
@@ -315,6 +356,8 @@ void add_script_command(const ObservedCall& call, Arguments command, relay::Work
   }
   const wire::CommandSpec& spec = *lookup.spec;
   if (names_channels(spec)) return;
+  if (spec.id != wire::RedisCommand::kTime && !is_served_by_quorum(spec, command, true))
+    rows.add(need::kNoQuorum, {});
   for (const wire::KeyPosition key : wire::KeyWalk(spec, command))
     rows.add_undeclared(command[key.index], true);
   rows.add_sort_patterns(spec, command);

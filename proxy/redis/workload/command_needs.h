@@ -19,6 +19,9 @@ struct ScriptFacts {
 
   std::string name;
   bool uses_only_keys = false;
+  bool names_all_keys = false;
+  bool lists_keys = false;
+  bool may_use_any_key = false;
   bool publishes = false;
   std::vector<size_t> channels;  ///< the indexes of KEYS that are channels, from 1
   std::vector<ScriptKey> keys;
@@ -33,6 +36,7 @@ struct ObservedCall {
   bool is_queued = false;                    ///< after MULTI
   const ScriptFacts* script = nullptr;       ///< nullptr if the text is not known
   bool has_script_trace = false;             ///< add_script_command() will follow
+  bool follows_get = false;                  ///< the client's last command was GET or MGET
 };
 
 /// Returns true if the command works in every pool and on every key, outside a transaction. A

@@ -5,12 +5,43 @@
 #include "backends/wire/key_walk.h"
 #include "consensus/base/text.h"
 #include "consensus/ring/hash.h"
+#include "proxy/redis/prefixes/target_pools.h"
 
 namespace quorate::redis {
 
+namespace {
+
+bool follows_get(const Session& session) {
+  const auto last = static_cast<wire::RedisCommand>(session.last_command);
+  return last == wire::RedisCommand::kGet || last == wire::RedisCommand::kMget;
+}
+
+/// Returns a number that differs between calls of the fast path whose needs differ, or 0 if only
+/// needs_of() can tell.
+size_t number_of_form(const Session& session, wire::RedisCommand id, Arguments arguments) {
+  using enum wire::RedisCommand;
+  constexpr size_t kFewArguments = 1000;
+  if (id == kSet || id == kSetnx) {
+    size_t options = follows_get(session) ? 3 : 1;  // and a bit for the first letter of each
+    for (const std::string_view word : arguments.subspan(3)) {
+      if (!word.empty() && word[0] > '9') options |= size_t{1} << (word[0] % 32);
+    }
+    return options;
+  }
+  const bool has_bounds = id == kBitfield || id == kSscan || id == kHscan || id == kZscan ||
+                          id == kSrandmember || id == kHrandfield || id == kZrandmember;
+  return has_bounds || arguments.size() > kFewArguments ? 0 : 1;
+}
+
+}  // namespace
+
 void WorkloadRecorder::before_dispatch(const Command& command) {
   Session& session = command.session;
-  if (const wire::KeyWalk keys(command.spec, command.arguments); !keys.empty()) {
+  follows_get_ = follows_get(session);
+  if (has_trait(command.spec.id, wire::CommandTrait::kRunsScript)) {
+    if (command.arguments.size() > 3 && command.arguments[2] != "0")
+      relay::Tracer::note_key(session, command.arguments[3]);
+  } else if (const wire::KeyWalk keys(command.spec, command.arguments); !keys.empty()) {
     relay::Tracer::note_key(session, command.arguments[keys.front()]);
   } else if (command.spec.id == wire::RedisCommand::kExec && in_multi(session)) {
     relay::Tracer::note_key(session, session.transaction->first_key.start.view());
@@ -20,35 +51,34 @@ void WorkloadRecorder::before_dispatch(const Command& command) {
 void WorkloadRecorder::record(const Command& command) {
   Session& session = command.session;
   if (!session.is_application()) return;
-  const wire::KeyWalk keys(command.spec, command.arguments);
-  PoolRuntime& pool = keys.empty() ? relay_.pools[session.listener_pool]
-                                   : relay_.pools.of_key(session, command.arguments[keys.front()]);
+  PoolRuntime& pool =
+      relay_
+          .pools[session.routes_keys ? pool_of_first_key(relay_, command) : session.listener_pool];
   add_command(
       {.spec = command.spec,
        .arguments = command.arguments,
        .hash_tag = pool.plan->placement.spec().hash_tag,
        .transaction = session.transaction != nullptr ? &session.transaction->first_key : nullptr,
        .is_queued = in_multi(session),
-       .script = script_of(command)},
+       .script = script_of(command),
+       .follows_get = follows_get_},
       pool.workload);
 }
 
-[[gnu::noinline]] void WorkloadRecorder::record_lone_key(const Command& command) {
-  constexpr size_t kFewArguments = 1000;
-  const auto id = static_cast<size_t>(command.spec.id);
-  const size_t count = command.arguments.size();
-  if (!command.session.is_application()) return;
-  relay::Workload& workload = relay_.pools[command.session.pool].workload;
-  RecentKind of_call;
-  const bool is_usual = count <= wire::kPlainForms[id].max_arguments && count <= kFewArguments;
-  RecentKind& kind = is_usual ? recent_[id] : of_call;
-  if (kind.workload != &workload) {
+[[gnu::noinline]] void WorkloadRecorder::record_lone_key(const Session& session,
+                                                         const wire::CommandSpec& spec,
+                                                         Arguments arguments) {
+  if (!session.is_application()) return;
+  relay::Workload& workload = relay_.pools[session.pool].workload;
+  RecentKind& kind = recent_[static_cast<size_t>(spec.id)];
+  const size_t form = number_of_form(session, spec.id, arguments);
+  if (kind.workload != &workload || kind.form != form || form == 0) [[unlikely]]
     kind = {&workload,
-            &workload.rows_of({command.spec.name, needs_of({command.spec, command.arguments})})};
-  }
-  workload.begin_call();
-  ++workload.row_of(*kind.rows, relay::pattern_of(command.arguments[command.spec.single_key]))
-        .count;
+            &workload.rows_of({spec.name, needs_of({.spec = spec,
+                                                    .arguments = arguments,
+                                                    .follows_get = follows_get(session)})}),
+            form};
+  workload.add_call(*kind.rows, arguments[spec.single_key]);
 }
 
 void WorkloadRecorder::record_start(const Command& command) {

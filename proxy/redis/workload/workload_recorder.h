@@ -17,11 +17,11 @@ class WorkloadRecorder {
   explicit WorkloadRecorder(Core& relay) : relay_(relay) {}
 
   /// Keeps the command's key for a refusal, which may come with a later reply.
-  static void before_dispatch(const Command& command);
+  void before_dispatch(const Command& command);
   /// REQUIRES: the command has been sent or refused.
   void record(const Command& command);
-  /// Like record(), for a command of the fast path.
-  void record_lone_key(const Command& command);
+  /// Like record(), for a command of the fast path that is about to be sent.
+  void record_lone_key(const Session& session, const wire::CommandSpec& spec, Arguments arguments);
   /// Like record(), for the start of a command that streams to its server.
   void record_start(const Command& command);
 
@@ -34,13 +34,15 @@ class WorkloadRecorder {
     std::optional<ScriptFacts> facts;
     uint64_t missed_at = 0;  ///< ScriptCache::puts() when the cache lacked the script
   };
-  /// Without options, all calls of a command have the same needs.
+  /// The calls of one form of a command have the same needs.
   struct RecentKind {
     const relay::Workload* workload = nullptr;
     relay::Workload::Rows* rows = nullptr;
+    size_t form = 0;
   };
 
   Core& relay_;
+  bool follows_get_ = false;                                   // from before_dispatch()
   std::array<RecentKind, wire::kRedisCommandCount> recent_{};  // by RedisCommand
   std::unordered_map<uint64_t, Script> scripts_;               // by a hash of the text or name
 };

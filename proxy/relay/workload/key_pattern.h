@@ -28,6 +28,16 @@ struct KeyPatternView {
   bool is_wildcard() const { return suffix <= Suffix::kId; }
   /// Returns true if one of the pattern's keys may begin with `start`.
   bool may_begin_with(std::string_view start) const;
+  /// Returns true if the pattern stands for the key. Faster than pattern_of(), but misses most ids
+  /// that are no numbers.
+  [[gnu::always_inline]] bool has_plainly(std::string_view key) const {
+    if (!key.starts_with(prefix)) return false;
+    key.remove_prefix(prefix.size());
+    if (suffix != Suffix::kId)
+      return suffix == Suffix::kAny || (suffix == Suffix::kNone && key.empty());
+    return prefix.ends_with(':') && !key.empty() && key[0] >= '0' && key[0] <= '9' &&
+           (key[0] != '1' || key.size() == 1 || key[1] != ':');
+  }
   /// Returns "order:*", the whole key, or "".
   std::string text() const;
   bool operator==(const KeyPatternView&) const = default;

@@ -30,15 +30,16 @@ inline constexpr Needs kOneShard = 1 << 4;    ///< no hash tag ties the key to t
 inline constexpr Needs kHashTag = 1 << 5;     ///< a hash tag does
 inline constexpr Needs kSameCodec = 1 << 6;   ///< a value moves between the key and another key
 inline constexpr Needs kOneBackend = 1 << 7;  ///< the command is about all keys
+inline constexpr Needs kMissBefore = 1 << 8;  ///< SET with NX, if its key has leases
+inline constexpr Needs kOwnPool = 1 << 9;     ///< no prefix rule may send the key elsewhere
 // The following bits say where a row comes from.
-inline constexpr Needs kUndeclared = 1 << 8;  ///< the command uses keys that it does not declare
-inline constexpr Needs kComputed = 1 << 9;    ///< it may do so: its script computes names of keys
-inline constexpr Needs kListing = 1 << 10;    ///< the "key" is the pattern of KEYS or SCAN
-inline constexpr Needs kDatabase = 1 << 11;   ///< the "key" is the number of SELECT
+inline constexpr Needs kUndeclared = 1 << 10;  ///< the command uses keys that it does not declare
+inline constexpr Needs kComputed = 1 << 11;    ///< it may do so: its script computes names of keys
+inline constexpr Needs kListing = 1 << 12;     ///< the "key" is the pattern of KEYS or SCAN
+inline constexpr Needs kDatabase = 1 << 13;    ///< the "key" is the number of SELECT
 /// For these two, the "key" is the start of a script's SHA1, and `others` has its keys.
-inline constexpr Needs kUnknownScript = 1 << 12;
-inline constexpr Needs kKnownScript = 1 << 13;
-inline constexpr Needs kMissBefore = 1 << 14;  ///< SET with NX, if its key has leases
+inline constexpr Needs kUnknownScript = 1 << 14;
+inline constexpr Needs kKnownScript = 1 << 15;
 
 inline constexpr Needs kNoPolicy = kNoCompression | kNoEncryption | kNoLeases;
 inline constexpr Needs kNotOfKeys = kListing | kDatabase | kUnknownScript | kKnownScript;
@@ -89,6 +90,17 @@ class Workload {
   Rows& rows_of(const CommandKindView& kind);
   /// Returns the row that stands for `keys`. The reference is valid until the next change.
   Row& row_of(Rows& rows, KeyPatternView keys);
+  /// Counts `weight` commands of one key.
+  [[gnu::always_inline]] void add_call(Rows& rows, std::string_view key, uint32_t weight = 1) {
+    constexpr size_t kFewRows = 6;
+    begin_call(weight);
+    for (size_t i = rows.size() <= kFewRows ? rows.size() : 0; i-- > 0;) {
+      if (!rows[i].keys.view().has_plainly(key)) continue;
+      rows[i].count += weight;
+      return;
+    }
+    row_of(rows, pattern_of(key)).count += weight;
+  }
   void add(uint64_t call, Rows& rows, KeyPatternView keys, KeyPatternView others = {});
   void add(uint64_t call, const CommandKindView& kind, KeyPatternView keys,
            KeyPatternView others = {}) {

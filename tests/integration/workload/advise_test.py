@@ -8,6 +8,7 @@ import harness
 from codec.codec_samples import POLICIES
 from harness import slow, wait_until
 from harness.resp import Error, Resp
+from harness.upgrades import upgrade
 from workload.advising import CACHED, RENEW, SHOP, AdviceTest
 
 CONFLICT = "this would refuse EVAL on `order:*`, seen "
@@ -56,6 +57,27 @@ class Advise(AdviceTest):
         self.assertEqual(self.advice(proxy)["shards"]["works"], "unknown")
         self.send(proxy, [("EVAL", RENEW, 1, "lock:1")])
         self.assertEqual(self.advice(proxy)["shards"]["works"], "yes")
+
+    def test_no_prefix_is_sharded_beside_a_script_that_may_use_any_key(self):
+        for script, *words in (
+            ("return redis.call('KEYS', ARGV[1])", 0, "*"),
+            ("return redis.call('DBSIZE')", 1, "{a}"),
+            ("for _, key in ipairs(redis.call('SMEMBERS', KEYS[1])) do redis.call('DEL', key) end", 1, "tag:1"),
+        ):
+            proxy, _ = self.redis_pool(1)
+            self.send(proxy, [("GET", "cache:1"), ("EVAL", script, *words)])
+            self.assertRegex(self.advice(proxy)["toml"], r"# unknown: .*\n# (Keep one shard|No prefix can be sharded)")
+
+    def test_an_upgrade_keeps_the_traffic(self):
+        proxy, _ = self.redis_pool(1)
+        self.send(proxy, SHOP)
+        upgrade(self, proxy)
+        self.assertEqual(self.advice(proxy)["shards"]["commands"], ["EVAL"])
+
+    def test_a_typo_ends_no_encryption(self):
+        proxy, _ = self.redis_pool(1, encrypt_prefixes=["secret:"], encrypt_keys=POLICIES["encrypt_keys"])
+        self.send(proxy, [("GET", "secret:1"), ("LLEN", "secret:1")])
+        self.assertEqual(tomllib.loads(self.advice(proxy)["toml"]), {"pool": {"p": {}}})
 
     def test_one_command_among_many_keys_is_found(self):
         proxy, _ = self.redis_pool(1)
@@ -107,6 +129,16 @@ class Plans(AdviceTest):
         self.assertIn("no conflict", rollout("cache:"))
         self.assertIn("unknown for 'page:'", rollout("page:"))
 
+    @slow
+    def test_a_rule_stops_at_a_message_and_a_failed_command_stops_nothing(self):
+        servers = [self.redis().address for _ in range(3)]
+        (member,) = self.found("a", {"backends": servers[:2]})
+        wait_until(member.has_newest_version, "the cluster version")
+        self.send(member.proxy, [SHOP[0], ("MULTI",), ("SET", "result:1", 1), ("PUBLISH", "done", 1), ("EXEC",)])
+        done = member.cli("pool", "rule", "add", "result:", "--to-pool", "other", "--force", "--yes")
+        self.assert_stops(done, "this would refuse MULTI on `result:*`")
+        self.ok(member.cli("backend", "add", servers[2], "--dry-run"))
+
     def test_without_a_cluster_memcached_gets_its_exception(self):
         proxy, _ = self.memcached_pool(1)
 
@@ -124,6 +156,7 @@ class Plans(AdviceTest):
         throttle()
         done = apply(encrypt_prefixes=[""], encrypt="read", encrypt_keys=POLICIES["encrypt_keys"])
         self.assert_stops(done, "this would refuse INCR on `w:logins:*`")
+        self.assertIn("encrypt_except can exempt 'w:logins:'", done.stdout)
         self.ok(apply(encrypt_except=self.advice(proxy)["settings"]["encrypt_except"]))
         throttle()
 
@@ -134,13 +167,13 @@ class Plans(AdviceTest):
         members = self.found("abc", pool)
         sidecar = self.join("s", members[:1], pool, role="observer")
         sidecar.proxy.wait_until_ready()
-        self.send(sidecar.proxy, SHOP)
         self.send(members[1].proxy, [("RENAME", "job:1", "job:2")])
-        for one in *members, sidecar:
-            wait_until(
-                lambda: sorted(self.advice(one.proxy)["shards"]["commands"]) == ["EVAL", "RENAME"], "all traffic"
-            )
-        for one in sidecar, *members:
+        wait_until(lambda: self.advice(sidecar.proxy)["shards"]["commands"] == ["RENAME"], "the fleet's traffic")
+        self.send(sidecar.proxy, SHOP)
+        sidecar.end()
+        for one in members:
+            wait_until(lambda: "EVAL" in self.advice(one.proxy)["shards"]["commands"], "the sidecar's last commands")
+        for one in members:
             one.end()
         Path(members[0].data_dir, "workload").write_bytes(b"damaged")
         for one in members:

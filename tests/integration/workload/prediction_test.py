@@ -5,13 +5,16 @@ import shlex
 import harness
 from codec.codec_samples import POLICIES
 from harness import slow
-from harness.resp import Error
+from harness.resp import Error, Resp
 from workload.advising import AdviceTest
 
 # Each line is one conversation. A and B are keys without a common hash tag, and S and T keys with one.
 CONVERSATIONS = """
 GET A; SET A 1; SETEX A 9 1; MGET A B; MSET A 1 B 2; STRLEN A; TTL A; GETEX A; DEL A B; EXISTS A B
 SET A 1 NX
+SET A 1 NX PX 9000; GET A; DEL A
+GET A; SET A 1 EX 9 NX
+SET S 1; COPY S T DB 3
 SET A 1 XX GET
 GETDEL A
 INCR A
@@ -56,6 +59,7 @@ EVAL "return redis.call('GET', KEYS[1] .. ':n')" 1 S
 EVAL "local key = 'k:' .. ARGV[1] return redis.call('GET', key)" 1 S x
 EVAL "redis.call('DEL', KEYS[1]) redis.call('PUBLISH', KEYS[2], 1)" 2 S T
 EVAL "return redis.call('KEYS', 'k:*')" 1 A
+EVAL "for i = 1, #ARGV do redis.call('DEL', ARGV[i]) end" 1 S A
 MULTI; EVAL "return 1" 1 A; EXEC
 TTL A; EVAL "return 1" 0
 """.strip().splitlines()
@@ -86,7 +90,8 @@ class Prediction(AdviceTest):
             works = {}
             for setting, proxy in real.items():
                 before = proxy.metric("quorate_refusals_total")
-                replies = self.send(proxy, commands)
+                with Resp(proxy.address()) as client:
+                    replies = [client.ask(*one) for one in commands]
                 works[setting] = proxy.metric("quorate_refusals_total") == before
                 self.assertEqual(
                     works[setting],

@@ -5,7 +5,7 @@ import struct
 import harness
 from codec.codec_samples import POLICIES
 from harness import slow, wait_until
-from workload.advising import SHOP, AdviceTest
+from workload.advising import CACHED, SHOP, AdviceTest
 
 UNDECLARED = ("EVAL", "--" + "x" * 200 + "\nreturn redis.call('GET', 'total')", 1, "job:7")
 ENCRYPTED = {"encrypt_prefixes": ["secret:"], "encrypt_keys": POLICIES["encrypt_keys"]}
@@ -19,7 +19,10 @@ class Refusals(AdviceTest):
         self.send(proxy, [("BITOP", "NOT", "{a}", "page:{a}1"), ("INCR", "secret:1"), ("INCR", "secret:2")])
         self.send(proxy, [("RENAME", "a", "user:1"), ("SET", "user:2", 1, "NX"), ("CONFIG", "SET", "hz", 9)])
         self.send(proxy, [("GET", "~q:lease:1"), ("MULTI",), ("SELECT", 1), ("EXEC",)])
+        self.send(proxy, [("MULTI",), *(("SET", key, 1) for key in CACHED), ("EXEC",)])
+        self.send(proxy, [("EVAL", "return redis.error_reply('too many keys for you')", 0)])
         expected = {
+            ("cross_shard", "MULTI", "cache:*"): 1,
             ("cross_shard", "EVAL", "order:*"): 1,
             ("undeclared_key", "EVAL", "job:*"): 1,
             ("undeclared_key", "EXEC", "job:*"): 1,
@@ -33,13 +36,13 @@ class Refusals(AdviceTest):
         }
         self.assertEqual(self.refusals(proxy), expected)
         self.assertEqual(proxy.metric("quorate_refusals_total", reason="encryption"), 2)
-        self.assertEqual(proxy.metric("quorate_commands_failed_total", kind="client_error"), 3)
+        self.assertEqual(proxy.metric("quorate_commands_failed_total", kind="client_error"), 4)
         wait_until(lambda: len(proxy.events("command refused")) == len(expected), "one log line for each kind")
         self.assertIsNone(self.incident(proxy))
 
     def test_the_third_is_an_incident_whose_keys_need_the_token(self):
-        proxy, _ = self.redis_pool(3, accept_refusals=["undeclared_key eval job:"])
-        self.send(proxy, [SHOP[0]] * 2 + [UNDECLARED] * 9)
+        proxy, _ = self.redis_pool(3, accept_refusals=["undeclared_key eval job:", "admin_command CONFIG SET"])
+        self.send(proxy, [SHOP[0]] * 2 + [UNDECLARED] * 6 + [("CONFIG", "SET", "hz", 9)] * 3)
         self.assertEqual(sum(self.refusals(proxy).values()), 11)
         self.assertIsNone(self.incident(proxy))
         self.send(proxy, SHOP[:1])

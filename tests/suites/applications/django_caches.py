@@ -106,7 +106,8 @@ def sessions():
     session = SessionStore()
     session.update({"rows": VALUES["rows"]})
     session.save()
-    session.cycle_key()
+    for _ in range(40):  # enough keys for every shard
+        session.cycle_key()
     return SessionStore(session.session_key)["rows"] == VALUES["rows"]
 
 

@@ -88,7 +88,8 @@ def try_django_redis():
     session = SessionStore()
     session["user"] = 17
     session.save()
-    session.cycle_key()
+    for _ in range(40):  # enough keys for every shard
+        session.cycle_key()
     expect(SessionStore(session.session_key)["user"], 17)
     if SETTINGS.get("set_many"):
         cache.set_many(values)

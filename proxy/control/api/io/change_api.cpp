@@ -106,7 +106,8 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
     if (!command.ok()) return answer(409, invalid_json(command.error()));
     const Prediction prediction = predict(workload, before, after, settings_);
     command.value().traffic = prediction.lines;
-    if (request.allow_refusals || !prediction.has_refusals)
+    const bool removes_dead_server = request.action == "backend remove" && request.no_migrate;
+    if (request.allow_refusals || removes_dead_server || !prediction.has_refusals)
       return check_and_change(body, command.value(), answer);
     answer(409, outcome_json(command.value(), admin::CommandOutcome::kInvalid,
                              std::string("nothing was changed, because ") + kWouldRefuse));

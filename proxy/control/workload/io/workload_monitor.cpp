@@ -18,14 +18,17 @@ void WorkloadMonitor::set_membership(member::Membership& membership) {
   fleet_.set_workload_upcalls({std::bind_front(&WorkloadMonitor::on_report, this),
                                [this] { return encode_workload(with_gaps()); }});
   const auto why = file_.read(settings_.cluster.data_dir, "workload");
-  if (!why && file_.saved().empty()) return;
-  const auto saved = decode_workload(file_.saved());
-  if (!saved) {
-    return common::log_warn("the saved workload is ignored",
-                            {{"why", why.value_or(file_.path() + " is damaged")}});
-  }
-  for (const auto& [name, pool] : saved->pools)
-    gossip_.add_sum(name, pool, cluster_time_ms(facts_));
+  if (!why && (file_.saved().empty() || inherit(file_.saved()))) return;
+  common::log_warn("the saved workload is ignored",
+                   {{"why", why.value_or(file_.path() + " is damaged")}});
+}
+
+bool WorkloadMonitor::inherit(std::string_view encoded) {
+  const auto earlier = decode_workload(encoded);
+  if (!earlier) return false;
+  for (const auto& [name, pool] : earlier->pools)
+    has_unsaved_rows_ |= gossip_.add_sum(name, pool, cluster_time_ms(facts_));
+  return true;
 }
 
 void WorkloadMonitor::on_tick(const Tick& tick) {
@@ -45,6 +48,7 @@ void WorkloadMonitor::on_tick(const Tick& tick) {
 
 void WorkloadMonitor::close() {
   if (membership_ == nullptr) return;
+  for (const auto& worker : workers_) add_own(worker->take_last_workloads());
   send(gossip_.take_news(links()));
   membership_ = nullptr;
   if (has_unsaved_rows_ || has_unsaved_counts_) file_.note_change();
@@ -54,14 +58,16 @@ void WorkloadMonitor::close() {
 void WorkloadMonitor::collect(std::function<void()> then) {
   queries_.gather_workloads([this, then = std::move(then)](const auto& of_workers) {
     if (membership_ == nullptr) return;
-    for (const relay::Workloads& pools : of_workers) {
-      for (const auto& [name, news] : pools) {
-        add_news(name, news, true);
-        log_first_refusals(name, news);
-      }
-    }
+    for (const relay::Workloads& pools : of_workers) add_own(pools);
     then();
   });
+}
+
+void WorkloadMonitor::add_own(const relay::Workloads& pools) {
+  for (const auto& [name, news] : pools) {
+    add_news(name, news, true);
+    log_first_refusals(name, news);
+  }
 }
 
 void WorkloadMonitor::add_news(const std::string& pool, const relay::Workload& news,

@@ -21,6 +21,7 @@ struct WorkloadMonitorDependencies {
   const config::Settings& settings_;
   const relay::ProcessFacts& facts_;
   const Topology& topology_;
+  const Workers& workers_;
   WorkerQueries& queries_;
   FleetMonitor& fleet_;
 };
@@ -32,9 +33,13 @@ class WorkloadMonitor final : public Component, WorkloadMonitorDependencies {
 
   void set_membership(member::Membership& membership) override;
   void on_tick(const Tick& tick) override;
-  /// REQUIRES: the membership is still open.
+  /// REQUIRES: the membership is still open, and the threads of the workers have ended.
   void close() override;
 
+  /// Adds the encoded sum of an earlier process. Returns false if it is malformed.
+  bool inherit(std::string_view encoded);
+  /// Calls `then` later, when sum() has all commands of the workers so far.
+  void collect(std::function<void()> then);
   /// Calls `answer` later. The result has all commands of this proxy so far. Those of other proxies
   /// come within about two seconds.
   void fetch(std::function<void(const FleetWorkload&)> answer);
@@ -44,7 +49,7 @@ class WorkloadMonitor final : public Component, WorkloadMonitorDependencies {
   std::map<std::string, std::vector<CommandUse>> repeated_refusals() const;
 
  private:
-  void collect(std::function<void()> then);
+  void add_own(const relay::Workloads& pools);
   void on_report(const member::StatsPeer& from, const WorkloadReport& report);
   void add_news(const std::string& pool, const relay::Workload& news, bool passes_on);
   void log_first_refusals(const std::string& pool, const relay::Workload& news);
