@@ -125,7 +125,7 @@ constexpr Example kExamples[] = {
      "Encrypt each listed value with the first of encrypt_keys, while clients go on."},
     {"quorate script allow e0e1f9fabfc9d4800c877a703b823ac0578ff8db",
      "Allow this script again, after it has blocked a server."},
-    {"quorate advise -p main",
+    {"quorate advise --pool main",
      "Ask whether the traffic so far would work on several shards, or with encryption."},
     {"quorate advise --monitor trace.txt",
      "Ask the same without a proxy, for the output of redis-cli MONITOR."},

@@ -6,23 +6,14 @@ repeats INCR, or GET as a "replica", and prints "ok REPLY" or "error TEXT" for e
 import os
 import sys
 
-from harness import (
-    CLIENT_PROGRAMS,
-    HOST,
-    NEEDS_NPM_CLIENTS,
-    TIME_FACTOR,
-    free_port,
-    has_npm_clients,
-    newest_redis_py,
-    wait_until,
-)
+from harness import CLIENT_PROGRAMS, NEEDS_NPM_CLIENTS, TIME_FACTOR, has_npm_clients, newest_redis_py, wait_until
+from harness.cluster import OWN_PORT
 from harness.quorum import QuorumTest
 from harness.resp import Resp
 from harness.shards import ShardsTest
 from harness.upgrades import upgrade
 
 PASSWORD = "for-data"
-OWN_PORT = "each member gets a free port"
 SENTINEL = {"sentinel_listen": OWN_PORT, "sentinel_name": "mymaster"}
 SENTINEL_ON_DATA_PORT = {"emulate_sentinel": True, "sentinel_name": "mymaster"}
 
@@ -91,11 +82,6 @@ class CountingClientsTest(ShardsTest, QuorumTest):
     TIMES = {**ShardsTest.TIMES, "election_timeout": f"{max(1000, int(400 * TIME_FACTOR))}ms"}
     top = {"drain_timeout": "1s"}
     reads_failures = False
-
-    def member(self, member_name, pool=None, **cluster):
-        if pool.get("sentinel_listen") == OWN_PORT:
-            pool = {**pool, "sentinel_listen": f"{HOST}:{free_port()}"}
-        return super().member(member_name, pool, **cluster)
 
     def start(self, mode="none", options=(), **pool):
         """Returns three members; the first one is the primary."""

@@ -106,7 +106,7 @@ class Start(StagesTest):
             self.assertEqual(ask(server.address, "KEYS", "s:*"), [b"s:old"])
             self.assertIn("quorate apply", self.incident(a)["command"])
             self.assertEqual(a.get("/readyz")[0], 200)
-            self.apply(a)
+            self.apply(a, "--allow-refusals")
             self.assertEqual(client.ask("GET", "s:old"), b"1")
         self.assert_encrypts(a, server)
         self.assertIsNone(self.incident(a))

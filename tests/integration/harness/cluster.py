@@ -13,6 +13,7 @@ from harness import HOST, QUORATE, TIME_FACTOR, Quorate, Test, free_port, run, t
 from harness.links import Links
 
 SECRET = "a secret that all members have"
+OWN_PORT = "each member gets a free port"  # a value for sentinel_listen
 
 
 class Member:
@@ -166,6 +167,8 @@ class ClusterTest(Test):
 
     def member(self, member_name, pool=None, **cluster):
         """Returns a member that is not started yet. `pool` has the settings of the pool "p"."""
+        if pool and pool.get("sentinel_listen") == OWN_PORT:
+            pool = {**pool, "sentinel_listen": f"{HOST}:{free_port()}"}
         observer = cluster.get("role") == "observer"
         settings = {"member": member_name, "secret": SECRET, **self.TIMES, **cluster}
         if not observer:

@@ -134,7 +134,7 @@ class Fencing(LossesTest):
             stderr=subprocess.PIPE,
             text=True,
         ) as command:
-            first_line = command.stderr.readline()
+            first_line = next(line for line in command.stderr if not line.startswith("note: the effect on"))
             self.peers.heal()
             self.assertNotIn("fenced", first_line + command.stderr.read())
         self.assertRegex(first_line, rf"waiting: .*\b{self.outdated.name}\b.* the change")
