@@ -57,8 +57,12 @@ std::optional<link::ClientLimit> hooked_reply_limit(const PoolPlan& pool, const 
 
 void Output::fill_hooked(Session& session, uint32_t slot, std::string_view bytes, bool last) {
   HookedSlot* hooked = session.dead ? nullptr : session.hooks->find(slot);
+  // A lent link may read a large reply in one piece.
+  const bool is_large =
+      !last || (bytes.size() > limits::kReadBytes &&
+                hooked_reply_limit(*pools_[session.listener_pool].plan, memory_, bytes.size()));
   // Only the oldest slot streams. The reply of another slot may still be taken back.
-  if (hooked != nullptr && !last && session.slots.is_head(slot) &&
+  if (hooked != nullptr && is_large && session.slots.is_head(slot) &&
       !needs_reply(*hooked, hooked->reply.empty() ? bytes : hooked->reply)) {
     const std::string start = take_reply(session, *hooked);
     session.hooks->remove(*std::exchange(hooked, nullptr));

@@ -291,7 +291,8 @@ class StoredValues(CodecTest):
             value = document(size)
             self.assertEqual(client.ask("SET", key, value), b"OK")
             self.assertTrue(client.ask("GET", key) == value)
-        self.assertTrue(client.ask_all([("GET", "s:none"), ("GET", "z:1"), ("GET", "z:1")]) == [None, value, value])
+        for _ in range(effort(200)):  # now and then, a reply arrives in one piece
+            self.assertTrue(client.ask_all([("GET", "s:none"), ("GET", "z:1"), ("GET", "z:1")]) == [None, value, value])
 
     def test_the_work_for_damaged_frames_has_a_bound(self):
         proxy, client, server = self.pool()
