@@ -113,10 +113,11 @@ Proposed with_replicas(Proposal proposal, const std::vector<Servers>& groups) {
   };
   if (proposal.consistency == Consistency::kAll &&
       !std::ranges::all_of(proposal.nodes, fails_over_soon)) {
-    proposal.notes.push_back(fmt::format(
-        "if no command takes more than 2 s, give the servers `busy-reply-threshold {}` (Redis 6: "
-        "{}). A frozen primary then pauses clients for less than 4 s, not 6 s",
-        redis::kAdvisedBusyThresholdMs, redis::kBusyThreshold));
+    proposal.notes.push_back(
+        fmt::format("if slow commands never take more than 2 s together, give the servers "
+                    "`busy-reply-threshold {}` (Redis 6: "
+                    "{}). A frozen primary then pauses clients for less than 4 s, not 6 s",
+                    redis::kAdvisedBusyThresholdMs, redis::kBusyThreshold));
   }
   proposal.summary =
       proposal.consistency == Consistency::kAll

@@ -55,6 +55,11 @@ class Manifests(ChartTest):
             self.assertRegex(self.helm("template", CHART, "--set", values).stderr, f"(?s)Error.*{word}")
 
     @slow
+    def test_only_servers_whose_threshold_the_pool_follows_get_a_lower_one(self):
+        for values, is_lowered in {"shards=1": True, "consistency=async": False, "pool.busy_timeout=9s": False}.items():
+            self.assertEqual("lua-time-limit 2500" in str(self.render(values)), is_lowered, values)
+
+    @slow
     def test_the_api_server_and_the_program_accept_each_variant(self):
         api = ControlPlane(self)
         certificate = Authority(self.folder).issue(

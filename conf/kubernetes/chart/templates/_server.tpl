@@ -4,10 +4,6 @@
 {{- define "quorate.redisConfig" -}}
 save ""
 maxmemory-policy noeviction
-{{- /* This is busy-reply-threshold, by the name that Redis 6.2 knows, too. */}}
-{{- if and (eq .Values.protocol "redis") (not (include "quorate.isQuorum" .)) }}
-lua-time-limit 2500
-{{- end }}
 {{ .Values.servers.redisConfig | trim }}
 maxmemory {{ int .Values.servers.maxMemoryMiB }}mb
 dir /data

@@ -8,6 +8,10 @@ kind: ConfigMap
 data:
   {{- if $isRedis }}
   redis.conf: |
+    {{- /* This is busy-reply-threshold, by the name that Redis 6.2 knows, too. It is not worth a restart, so no checksum has it. */}}
+    {{- if and (eq (include "quorate.consistency" .) "all") (not (hasKey .Values.pool "busy_timeout")) }}
+    lua-time-limit 2500
+    {{- end }}
     {{- include "quorate.redisConfig" . | nindent 4 }}
   {{- end }}
   {{- if not (include "quorate.isQuorum" .) }}
