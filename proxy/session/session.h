@@ -276,6 +276,8 @@ struct Session : link::Channel, SlowPathFlags {
   bool has_uncounted_write = false;
   uint8_t failed_logins = 0;
   bool has_waited_to_log_in = false;  ///< since the last wrong password
+  bool has_counted_no_copy = false;   ///< quorum pools: WAIT replies 0 until a write succeeds
+  uint16_t last_read_key = 0;         ///< redis: see redis::fingerprint_of_key()
   uint32_t loss_number = 0;           ///< identifies the last link loss that left a write in doubt
 
   link::Link* side = nullptr;  ///< the current side connection; see set_side()

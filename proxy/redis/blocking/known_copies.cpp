@@ -10,7 +10,9 @@
 namespace quorate::redis {
 
 KnownCopies take_known_copies(Session& session, const PoolPlan& pool) {
-  if (std::exchange(session.has_uncounted_write, false)) return {};
+  // A client may repeat WAIT until it has its count.
+  if (std::exchange(session.has_uncounted_write, false)) session.has_counted_no_copy = true;
+  if (session.has_counted_no_copy) return {};
   const int64_t majority = pool.least_replicas / 2 + 1;
   // A server that lies may have acknowledged a write without keeping it.
   return {.count = pool.distrusts_backends() ? majority - 1 : majority,

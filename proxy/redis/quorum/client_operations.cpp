@@ -133,7 +133,8 @@ void ClientOperations::track(const Session& session, ClientOperation& operation,
 void ClientOperations::begin(ClientOperation& operation, const QuorumCommand& command) {
   operation.shape = reply_shape_of(command);
   if (!operation.resp3) operation.queued_shapes = queued_shapes_of(command);
-  if (!key_waiters_.empty() && !command.is_read()) note_waited_keys(operation, command);
+  operation.is_write = !command.is_read();
+  if (!key_waiters_.empty() && operation.is_write) note_waited_keys(operation, command);
   const base::SlabId id = operation.id;
   QuorumPool* pool = pools_.find(operation.pool);
   if (pool == nullptr)
@@ -168,6 +169,7 @@ void ClientOperations::finish(base::SlabId id, quorum::End end, std::string_view
   if (Session* client = relay_.clients.find(operation->client)) {
     room_.note_reply(*client, reply);
     if (!has_run && reply.starts_with("-INDETERMINATE ")) client->has_uncounted_write = true;
+    if (has_run && operation->is_write) client->has_counted_no_copy = false;
     if (!has_run && is_fault_of_pool(reply) && !operation->is_silent) [[unlikely]] {
       if (operation->kind == Kind::kPop && client->blocked != nullptr) {
         client->closing = client->blocked->is_silent = true;  // as in Output::close_blocked()

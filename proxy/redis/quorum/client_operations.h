@@ -104,6 +104,7 @@ class ClientOperations {
     const Kind kind;
     bool is_silent = false;
     bool resp3 = false;
+    bool is_write = false;
     base::SlabId owner{};   ///< the session, the join, the check or the listing
     uint32_t slot = 0;      ///< the reply slot, the fragment's number or the listing's tag
     base::SlabId client{};  ///< the session, if it has sent the command

@@ -83,21 +83,22 @@ void SessionTransfer::find_idle() {
 }
 
 MovedClient SessionTransfer::export_session(Session& session) {
-  MovedClient client{.pool = core_.pools[session.listener_pool].plan->name,
-                     .listener = session.local_address(),
-                     .id = session.client_id,
-                     .age_s = whole_seconds_since(session.created, core_.turn.now()),
-                     .idle_s = whole_seconds_since(session.last_input, core_.turn.now()),
-                     .flavor = session.flavor,
-                     .selection = session.database,
-                     .failed_logins = session.failed_logins,
-                     .flavor_known = session.flavor_known,
-                     .authenticated = session.authenticated,
-                     .replies_off = session.replies_off,
-                     .skip_next_reply = session.skip_next_reply,
-                     .has_written = session.has_written,
-                     .has_uncounted_write = session.has_uncounted_write,
-                     .is_raw = session.is_raw};
+  MovedClient client{
+      .pool = core_.pools[session.listener_pool].plan->name,
+      .listener = session.local_address(),
+      .id = session.client_id,
+      .age_s = whole_seconds_since(session.created, core_.turn.now()),
+      .idle_s = whole_seconds_since(session.last_input, core_.turn.now()),
+      .flavor = session.flavor,
+      .selection = session.database,
+      .failed_logins = session.failed_logins,
+      .flavor_known = session.flavor_known,
+      .authenticated = session.authenticated,
+      .replies_off = session.replies_off,
+      .skip_next_reply = session.skip_next_reply,
+      .has_written = session.has_written,
+      .has_uncounted_write = session.has_uncounted_write || session.has_counted_no_copy,
+      .is_raw = session.is_raw};
   client.at_sentinel_port = session.at_sentinel_port;
   if (const session::ClientDetails* details = session.details.get()) {
     client.user = details->user;

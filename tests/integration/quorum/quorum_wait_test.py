@@ -30,13 +30,17 @@ class Wait(QuorumTest):
 
     @slow
     def test_a_write_with_an_unknown_outcome_has_no_copy(self):
-        members, servers = self.quorum(proxies="a", request_timeout="1s")
+        members, servers = self.quorum(proxies="a", request_timeout="1s", close_on_failure=False)
         client = self.connect(members)
         wait_until(lambda: client.ask("SET", "k", "v") == b"OK", "a write")
         for server in servers[1:]:
             server.freeze()
         written, count = client.ask_all([("SET", "k", "w"), ("WAIT", 1, 50)])
         self.assertEqual((written.split()[0], count), (b"INDETERMINATE", 0))
+        self.assertEqual(client.ask("WAIT", 1, 50), 0)
+        for server in servers[1:]:
+            server.thaw()
+        wait_until(lambda: client.ask_all([("SET", "k", "x"), ("WAIT", 1, 50)]) == [b"OK", 1], "a later write")
 
     @slow
     def test_waitaof_counts_while_all_servers_sync_and_a_liar_does_not_count(self):
