@@ -288,7 +288,8 @@ Verdict check(const ClusterMap& map, const BeginMigration& change) {
   if (const ring::PlacementSpec& next = change.ring.placement;
       !next.shards_all_keys() &&
       std::ranges::count(change.ring.nodes, next.default_shard, &MigrationNode::name) == 0) {
-    return refuse(RefusalKind::kInvalid, "the default shard is not on the ring");
+    return refuse(RefusalKind::kInvalid,
+                  "the default shard is not on the ring: make it ready first, or remove it");
   }
   for (const MigrationNode& node : change.ring.nodes) {
     if (node.holder == node.name) continue;

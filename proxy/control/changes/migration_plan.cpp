@@ -88,6 +88,15 @@ void tell_default_shard(OperatorCommand& command, const cluster::Pool& before,
   command.consequences.push_back(std::move(line));
 }
 
+/// Returns true if only a drained default shard is replaced, by the shard that has its keys now.
+bool confirms_stand_in(const cluster::BeginMigration& begin) {
+  auto from = begin.from;
+  std::string& name = from.placement.default_shard;
+  if (std::ranges::count(from.nodes, name, &cluster::MigrationNode::name) != 0) return false;
+  name = std::ranges::min(from.nodes, {}, &cluster::MigrationNode::name).name;
+  return from == begin.ring;
+}
+
 /// Says what stops working if keys that have shared one server are spread over several.
 void tell_newly_sharded(OperatorCommand& command, const cluster::BeginMigration& begin) {
   const ring::PlacementSpec& next = begin.ring.placement;
@@ -109,9 +118,8 @@ void tell_newly_sharded(OperatorCommand& command, const cluster::BeginMigration&
   }
   command.consequences.push_back(fmt::format(
       "from the cutover on, a script fails in its middle at a {}key that is not in its KEYS and "
-      "lacks their hash tag{}",
-      next.shards_all_keys() ? "" : "sharded ",
-      had_one_node ? "; functions are checked only after you load their libraries again" : ""));
+      "lacks their hash tag",
+      next.shards_all_keys() ? "" : "sharded "));
 }
 
 /// `backend drain` and `backend ready` change the ring at once, also where other commands migrate.
@@ -132,6 +140,10 @@ OrMessage<OperatorCommand> with_consent_to_hide(OperatorCommand command, Operato
           : "its keys get the values that they had at the drain, and later writes to them are "
             "not found; `backend remove`, and then `backend add --keep-orphans`, would keep those";
   command.consequences.push_back(what);
+  if (const ring::PlacementSpec& placement = pool.spec.placement;
+      !placement.shards_all_keys() && placement.default_shard == shard_name_of(named.value()->spec))
+    command.consequences.emplace_back(
+        "it is the default shard, so this holds for all unsharded keys");
   command.hides_keys = true;
   if (has_consent || request.dry_run) return command;
   return base::Failure{what + "; --no-migrate does it anyway"};
@@ -180,6 +192,7 @@ OrMessage<OperatorCommand> with_migration(OperatorCommand command, const Operato
       begin.ring.placement.sharded_prefixes != begin.from.placement.sharded_prefixes;
   if (changes_list && begin.ring.nodes.size() == 1 && begin.ring.nodes == begin.from.nodes)
     return command;  // one node has all keys under any list
+  if (confirms_stand_in(begin)) return command;
   std::optional<std::string> why = why_keys_stay(request, map, *pool);
   if (!why) why = cluster::why_no_migration(after, next);
   if (why) {
@@ -190,7 +203,10 @@ OrMessage<OperatorCommand> with_migration(OperatorCommand command, const Operato
     // An operator who has upgraded only some proxies may expect a migration.
     cluster::ClusterMap upgraded = map;
     upgraded.cluster_version = cluster::kNewestClusterVersion;
-    command.hides_keys = command.hides_keys || migrates_keys(request, upgraded, next);
+    command.hides_keys =
+        command.hides_keys || migrates_keys(request, upgraded, next) ||
+        (request.action == "pool set" && (changes_list || begin.ring.placement.default_shard !=
+                                                              begin.from.placement.default_shard));
     if (!command.hides_keys || request.dry_run || request.no_migrate) return command;
     return base::Failure{"keys of pool " + command.pool +
                          " would get other owners without their data, because " + *why +

@@ -76,8 +76,11 @@ std::vector<KeySample> servers_to_sample(const config::Settings& settings,
 
 FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_have_served,
                                     const std::vector<KeySample>& samples) {
-  // Marked data is never served in a wrong place, and `pool adopt` gives it its old ring.
-  if (std::ranges::any_of(samples, &KeySample::has_mark)) return {};
+  const bool is_misplaced = has_other_default_shard(pool.placement_spec(), samples);
+  // Marked data is never served in a wrong place, and `pool adopt` gives it its old ring. But no
+  // mark has the default shard.
+  const bool is_marked = std::ranges::any_of(samples, &KeySample::has_mark);
+  if (is_marked && !is_misplaced) return {};
   const std::vector<ring::RingNode> nodes = pool.ring_nodes();
   const auto placement = ring::Placement::build(pool.placement_spec(), nodes);
   const std::vector<cluster::PrefixRule> rules = pool.prefix_rules();
@@ -134,8 +137,9 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_h
             true};
   }
   const bool is_first = !may_have_served || (!has_served && missed_at_empty >= kKeysOfUnusedServer);
-  const bool is_reordered =
-      pool.default_shard.empty() && has_other_default_shard(placement.spec(), samples);
+  if (is_marked && max_hidden != 0)
+    verdict.text += ". If this proxy joins a running cluster, that has the setting";
+  const bool is_reordered = is_misplaced && (pool.default_shard.empty() || is_marked);
   verdict.refuses = max_hidden != 0 && may_refuse && (is_first || is_reordered);
   return verdict;
 }

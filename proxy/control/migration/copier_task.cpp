@@ -10,9 +10,8 @@ namespace quorate::control {
 void renew_guard(std::string expected, const ring::PlacementSpec* placement,
                  const std::function<std::string(const std::string&)>& exchange) {
   const auto renewed = [placement](const std::string& code) {
-    const std::string plain = redis::unguarded_library(code);
-    return placement == nullptr || plain == code ? plain
-                                                 : redis::guarded_library(*placement, plain);
+    return placement == nullptr ? redis::unguarded_library(code)
+                                : redis::guarded_library(*placement, code);
   };
   // A server cannot compare and set a library. So a client's newer version is put back.
   for (std::string wanted = renewed(expected); wanted != expected;) {

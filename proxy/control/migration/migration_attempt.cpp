@@ -98,8 +98,7 @@ void MigrationAttempt::plan_copy(const cluster::Migration& migration) {
 
 void MigrationAttempt::plan_cleanup(const cluster::Pool& pool) {
   // Until the cutover is committed, the pool may keep its ring, and need the old guards.
-  if (state_ == MigrationState::kCleaning &&
-      (routes_->uses_one_node() || routes_->changes_guards()))
+  if (state_ == MigrationState::kCleaning && routes_->changes_guards())
     steps_.emplace_back(CopierStep::kRenewGuards);
   if (state_ == MigrationState::kCleaning && !mutated(MigrationMutation::kNoSaveBeforeCleanup)) {
     steps_.insert(steps_.end(), {CopierStep::kAwaitReplicas, CopierStep::kSave});

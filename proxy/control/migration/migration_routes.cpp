@@ -98,14 +98,14 @@ std::optional<MigrationRoutes::Route> MigrationRoutes::route_of(std::string_view
 
 bool MigrationRoutes::changes_guards() const {
   const ring::PlacementSpec& other = other_.placement.spec();
-  return other.hash_tag != used_spec().hash_tag ||
+  return uses_one_node() || other_.nodes.size() == 1 || other.hash_tag != used_spec().hash_tag ||
          other.sharded_prefixes != used_spec().sharded_prefixes;
 }
 
 std::optional<std::string_view> MigrationRoutes::separable_tag_of(std::string_view key) const {
   const ring::PlacementSpec& next = other_.placement.spec();
   if (next.shards_all_keys() || next.hash_tag.empty() || other_.nodes.size() == 1 ||
-      !(uses_one_node() || changes_guards()) || key.starts_with(cluster::kReservedKeyPrefix)) {
+      !changes_guards() || key.starts_with(cluster::kReservedKeyPrefix)) {
     return std::nullopt;
   }
   const std::string_view tag = ring::hashed_part(key, next.hash_tag[0], next.hash_tag[1]);

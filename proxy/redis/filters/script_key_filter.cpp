@@ -179,7 +179,9 @@ std::optional<std::string_view> ScriptKeyFilter::implied_key(const Command& comm
     if (key.is_whole ? !placement.is_sharded(key_) : !placement.may_shard(key_))
       return std::nullopt;
   }
-  for (const std::string_view word : argv) {
+  // With a default shard only ARGV[1] counts: a later one may be the value of an unsharded key.
+  const bool takes_any = !pool.placement.default_node() || argv.empty();
+  for (const std::string_view word : takes_any ? argv : argv.first(1)) {
     if (!looks_like_json(word) && fits(word, false)) return word;
   }
   return std::nullopt;

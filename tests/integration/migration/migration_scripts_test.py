@@ -84,7 +84,7 @@ class OneOwner(MigrationTest, ApplyTest):
         (a,) = self.found_with_nodes([first], "all", users=USERS, **self.SLOW, **self.PATIENT)
         self.fill(a, 10_000)
         with self.jobs_are_taken(a):
-            self.begin(a, "add", *(server.address for server in second))
+            self.begin(a, "add", *(server.address for server in second), "--allow-refusals")
             self.check_every_way(a)
             self.ok(a.cli("pool", "migration", "--cancel", "--yes", "--no-wait"))
             self.check_every_way(a)
@@ -110,6 +110,20 @@ class OneOwner(MigrationTest, ApplyTest):
         self.assertEqual(replies, [[1]] * 16)
         self.assertIn(b"non local key", refusal)
         self.assertEqual(self.client(a).ask("MGET", *(words[-1] for words in calls)), [b"1"] * 16 + [None])
+
+    @slow
+    def test_a_second_server_brings_guards_unless_the_file_or_a_full_server_forbids_them(self):
+        for checks, maxmemory, guards in (True, 0, [True, True]), (True, 1, [False, True]), (False, 0, [False, False]):
+            (first,), (second,) = self.nodes(2)
+            (a,) = self.found_with_nodes([[first]], check_script_keys=checks, **self.PATIENT)
+            self.client(a).ask("FUNCTION", "LOAD", LIBRARY)
+            with Resp(first.address) as server:
+                server.ask("CONFIG", "SET", "maxmemory", maxmemory)
+            self.ok(a.cli("backend", "add", second.address, "--yes", *self.LONG_PAUSE))
+            self.assertEqual([has_guard(first), has_guard(second)], guards)
+            self.assertEqual(len(a.proxy.events("a full server keeps its old guards")), maxmemory)
+            a.end()
+            a.lose_disk()
 
     def test_the_last_server_of_a_pool_has_no_guards_in_its_libraries(self):
         nodes = self.nodes(2)

@@ -50,6 +50,9 @@ class ShardedPrefixes(MigrationTest, ApplyTest):
                 self.assertIn(b"non local key", client.ask(*call, 1, *words))
         for key in CACHED[:9] + JOBS[:9]:
             self.assertEqual(client.ask("EVAL", "return redis.call('GET', ARGV[1])", 0, key, "key:{1}"), b"0")
+        self.assertEqual(
+            client.ask("EVAL", "local to = ARGV[1] redis.call('SET', to, ARGV[2])", 0, "q", "key:{1}"), None
+        )
 
         subscriber = self.enterContext(Resp(proxy.address()))
         far = min(keys_on(servers[0]))
@@ -124,6 +127,9 @@ class ShardedPrefixes(MigrationTest, ApplyTest):
             self.applied(a, *self.LONG_PAUSE)
             self.assertEqual(self.holders(primaries, b"job:"), [primaries[1]])
             self.assertEqual(self.holders(primaries, b"key:"), primaries)
+            self.assertIn(
+                b"non local key", self.enterContext(Resp(a.proxy.address())).ask("FCALL", "call", 0, "GET", "key:1")
+            )
             status = a.cli("status")
             self.assertRegex(status.stdout, rf'{primaries[1].address} +\["key:", "load:"\]')
             self.assertIn("add the default_shard", status.stderr)
@@ -132,6 +138,41 @@ class ShardedPrefixes(MigrationTest, ApplyTest):
             self.edit([a], backends=backends[2:], sharded_prefixes=[""])
             self.applied(a, *self.LONG_PAUSE)
         self.assertEqual(self.holders(primaries, b"job:"), [primaries[2]])
+
+    @slow
+    def test_a_new_cluster_does_not_guess_the_default_shard_of_a_lost_one(self):
+        nodes = self.nodes(2, "all")
+        (a,) = self.found_with_nodes([nodes[1]], "all", **self.PATIENT)
+        self.client(a.proxy)
+        self.edit([a], backends=[[one.address for one in node] for node in nodes], sharded_prefixes=["key:"])
+        self.applied(a, *self.LONG_PAUSE)
+        a.end()
+        a.lose_disk()
+        a.start()
+        wait_until(lambda: "default_shard does not name" in str(a.proxy.status()["incidents"]), "the refusal")
+        self.edit([a], default_shard=nodes[1][0].address)
+        self.ok(a.proxy.reload())
+        wait_until(lambda: "pool adopt" in a.cli("status").stdout, "the marks to be seen")
+        wait_until(lambda: a.cli("pool", "adopt", "--yes").returncode == 0, "all servers to be seen")
+
+        def count():
+            with Resp(a.proxy.address()) as client:
+                return client.ask("EXISTS", *JOBS, *CACHED)
+
+        wait_until(lambda: count() == 80, "all keys")
+
+    @slow
+    def test_the_default_shard_changes_without_its_keys_only_by_consent(self):
+        nodes = self.nodes(3)
+        (a,) = self.found_with_nodes(nodes, sharded_prefixes=["key:"])
+        first = nodes[0][0].address
+        self.assertIn("it is the default shard", self.ok(a.cli("backend", "drain", first, "--dry-run")))
+        self.ok(a.cli("backend", "drain", first, "--yes", "--no-migrate"))
+        client = self.client(a.proxy)
+        self.ok(a.cli("backend", "remove", first, "--yes"))
+        self.assertEqual(client.ask("EXISTS", *JOBS), 20)
+        self.ok(a.cli("pool", "set", "--on-eject", "rehash", "--yes"))
+        self.assertIn("--no-migrate", a.cli("pool", "set", "--sharded-prefixes", "job:", "--yes").stderr)
 
     @slow
     def test_a_new_list_migrates_keys_and_reaches_the_guards(self):

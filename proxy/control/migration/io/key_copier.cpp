@@ -15,6 +15,7 @@
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/log.h"
 #include "proxy/control/migration/copier_task.h"
 
 namespace quorate::control {
@@ -431,16 +432,31 @@ void KeyCopier::prepare_cutover() {
 
 void KeyCopier::renew_guards() {
   // On a server that has all keys, a guard would fail a function for nothing.
-  const auto* placement = site_.routes->uses_one_node() ? nullptr : &site_.routes->used_spec();
+  const bool needs_guards = !site_.routes->uses_one_node() && site_.pool->limits.check_script_keys;
+  const auto* placement = needs_guards ? &site_.routes->used_spec() : nullptr;
+  lacks_guards_ = false;
   for (auto& [index, node] : nodes_) {
     if (node.node().is_off_ring) continue;
-    for (const auto& library : libraries_at(index)) {
-      renew_guard(library.second, placement, [&, at = index](const std::string& code) {
-        listen();
-        return exchange_library(at, library.first, code);
-      });
+    try {
+      for (const auto& library : libraries_at(index)) {
+        renew_guard(library.second, placement, [&, at = index](const std::string& code) {
+          listen();
+          return exchange_library(at, library.first, code);
+        });
+      }
+    } catch (const keys::Error& error) {
+      if (std::string_view(error.what()).find(": OOM ") == std::string_view::npos) throw;
+      lacks_guards_ = true;
     }
   }
+}
+
+void KeyCopier::clean_up() {
+  delete_copies(true);
+  if (lacks_guards_) renew_guards();
+  if (!lacks_guards_) return;
+  common::log_warn("a full server keeps its old guards",
+                   {{"pool", site_.pool->name}, {"hint", "load the libraries of functions again"}});
 }
 
 void KeyCopier::copy_uncounted_misses(size_t source) {

@@ -46,7 +46,10 @@ class KeyCopier {
   base::Problem copy_changes();
   /// Follows the last round. REQUIRES: the proxies are fenced.
   void prepare_cutover();
+  /// Leaves out a full server, which takes no library.
   void renew_guards();
+  /// Deletes the copies. Then it renews the guards that a full server has refused.
+  void clean_up();
 
   /// Takes the names that the feeds have received, so that the servers need not hold them. Also
   /// keeps the connections in use, because a server may close idle ones.
@@ -115,6 +118,7 @@ class KeyCopier {
   keys::KeyFacts largest_;  // of this round
   base::Instant paced_until_{};
   base::Instant next_ping_{};
+  bool lacks_guards_ = false;
 };
 
 }  // namespace quorate::control
