@@ -138,7 +138,8 @@ TaskRequirements requirements_of(ServerTask task) {
       return {"`pool reencrypt`",
               {"INFO server", "SCAN 0", "GETRANGE ~q:0 0 0", "STRLEN ~q:0", "WATCH ~q:0", "MULTI"}};
     case ServerTask::kRewriteHashes:
-      return {"`pool reencrypt`", {"HSCAN ~q:0 0", "HGET ~q:0 0", "EVAL return 0"}};
+      return {"`pool reencrypt`",
+              {"HSCAN ~q:0 0", "HGET ~q:0 0", "HSET ~q:0 f v no-value", "EVAL return 0"}};
     case ServerTask::kSave: return {"a save", {"BGSAVE no-option"}};
     case ServerTask::kSaveLog: return {"a save", {"BGREWRITEAOF"}};
     case ServerTask::kSwitchover:

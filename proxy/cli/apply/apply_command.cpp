@@ -21,6 +21,7 @@
 #include "proxy/config/utf8.h"
 #include "proxy/control/apply/policy_steps.h"
 #include "proxy/control/changes/planners.h"
+#include "proxy/control/inspection/stored_data.h"
 #include "proxy/control/workload/prediction.h"
 #include "proxy/exit_code.h"
 
@@ -218,7 +219,8 @@ class Applier {
     request.allow_refusals = true;  // see check_traffic()
     request.skips_check = flags.skips_check;
     request.keeps_orphans = flags.keeps_orphans;
-    request.skips_saves = step.migrates && flags.skips_saves;
+    request.skips_saves =
+        flags.skips_saves && (step.migrates || request.action == control::kReencryptAction);
     request.force = request.force || (step.migrates && flags.force);
     request.deletes_orphans = step.changes_ring && flags.deletes_orphans;
     request.numbers.insert(flags.numbers.begin(), flags.numbers.end());  // --max-pause
@@ -323,10 +325,28 @@ class Applier {
            {pool.policies(), agreed != nullptr ? agreed->spec.policies : cluster::KeyPolicies{}}) {
         for (const cluster::ListedPrefix& one : policies.prefixes) prefixes.push_back(one.prefix);
       }
-      if (const auto why = backup::refusal_for_reencrypt(rewrite_options(pool.name), prefixes))
+      if (const auto why = backup::refusal_for_reencrypt(rewrite_options(pool.name), prefixes,
+                                                         type_check_for(pool, agreed)))
         return refuse("`quorate pool reencrypt` would fail: " + *why);
     }
     return kExitOk;
+  }
+
+  /// The proxy scans for a few seconds. If that was too short, this command reads the other types.
+  backup::TypeCheck type_check_for(const config::PoolSettings& pool, const cluster::Pool* agreed) {
+    const auto is_incomplete = [](const auto& note) {
+      return note.ends_with(control::kScanIsIncomplete);
+    };
+    if (agreed == nullptr || std::ranges::none_of(sides_.notes, is_incomplete)) return {};
+    err_ << "reading the types of all keys of pool " << pool.name
+         << "; --skip-check leaves that out\n";
+    control::LayoutChange change{.before = control::layout_of(sides_.map, *agreed),
+                                 .rewrites = true};
+    change.after = change.before;
+    change.after.spec.policies = pool.policies();
+    return [change](const std::string& key, std::string_view type) {
+      return change.refusal_for_key(key, type);
+    };
   }
 
   bool reload_changes_login(const std::string& pool) const {
@@ -397,7 +417,8 @@ class Applier {
     backup::Options rewrite{.admin = sides_.admin,
                             .pool = pool,
                             .login = options_.login,
-                            .is_terminal = options_.change.terminal};
+                            .is_terminal = options_.change.terminal,
+                            .skips_saves = options_.change.request.skips_saves};
     rewrite.login.default_password = sides_.file.find_pool(pool)->password;
     return rewrite;
   }

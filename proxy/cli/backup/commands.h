@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <iosfwd>
 #include <optional>
 #include <string>
@@ -47,6 +48,7 @@ struct Options {
   KeyPattern pattern;
   bool skips_comparison = false;
   bool is_dry_run = false;
+  bool skips_saves = false;          ///< only for run_reencrypt()
   std::optional<uint32_t> database;  ///< only this database is copied, into database 0
 
   std::string source;
@@ -60,10 +62,15 @@ int run_backup(const Options& options, std::ostream& out, std::ostream& err);
 int run_restore(const Options& options, std::ostream& out, std::ostream& err);
 int run_import(const Options& options, std::ostream& out, std::ostream& err);
 /// Waits for the pool's rollout, rewrites its values, and records that in the cluster. It needs
-/// only `admin`, `pool` and `login`.
+/// only `admin`, `pool`, `login` and `skips_saves`.
 int run_reencrypt(const Options& options, std::ostream& out, std::ostream& err);
-/// Returns why run_reencrypt() could not log in, or use the keys with these prefixes.
+/// Returns why a key of this type stops the change.
+using TypeCheck =
+    std::function<std::optional<std::string>(const std::string& key, std::string_view type)>;
+/// Returns why run_reencrypt() could not log in, or use the keys with these prefixes. If `check` is
+/// set, it gets all these keys, however long that takes.
 std::optional<std::string> refusal_for_reencrypt(const Options& options,
-                                                 const std::vector<std::string>& prefixes);
+                                                 const std::vector<std::string>& prefixes,
+                                                 const TypeCheck& check);
 
 }  // namespace quorate::backup

@@ -125,11 +125,15 @@ class Reencryption {
   }
 
   void save() {
-    if (pool_.saving_pools.contains(pool_.name)) return await_saves(command_, pool_.name);
+    if (pool_.saving_pools.contains(pool_.name) && !options_.skips_saves)
+      return await_saves(command_, pool_.name);
     if (pool_.endpoint.is_memcached) return;
-    progress_.note(
-        "warning: this proxy cannot make the servers save; if they have persistence, let them save "
-        "before a key or a prefix goes");
+    progress_.note(options_.skips_saves
+                       ? "warning: no server was made to save; after a power failure, their files "
+                         "may have values that the pool cannot read"
+                       : "warning: this proxy cannot make the servers save; if they have "
+                         "persistence, let them save "
+                         "before a key or a prefix goes");
   }
 
   /// Returns false if the last pass may have missed keys.

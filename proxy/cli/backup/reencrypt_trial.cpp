@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "backends/redis/field_script.h"
+#include "backends/wire/resp_write.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/pool_access.h"
@@ -66,10 +67,29 @@ void try_rights(keys::Server& pool, const std::vector<std::string>& prefixes) {
   }
 }
 
+void check_types(Keyspace& pool, const std::vector<std::string>& prefixes, const TypeCheck& check) {
+  for (const auto& size : pool.sizes()) {
+    pool.scan(size.first, [&](Words& keys) {
+      std::erase_if(keys, [&](const std::string& key) {
+        return std::ranges::none_of(prefixes,
+                                    [&](const auto& one) { return key.starts_with(one); });
+      });
+      std::string requests;
+      for (const std::string& key : keys) requests += wire::encode_command({"TYPE", key});
+      const auto types = pool.ask_all(size.first, requests, keys.size());
+      for (size_t i = 0; i < keys.size(); ++i) {
+        if (const auto why = check(keys[i], types[i].text)) throw Error("the pool has " + *why);
+      }
+      return true;
+    });
+  }
+}
+
 }  // namespace
 
 std::optional<std::string> refusal_for_reencrypt(const Options& options,
-                                                 const std::vector<std::string>& prefixes) {
+                                                 const std::vector<std::string>& prefixes,
+                                                 const TypeCheck& check) {
   RetryPolicy retry_policy(std::chrono::seconds(5),
                            {[](const std::string&) {}, [] { return std::nullopt; }});
   try {
@@ -86,6 +106,7 @@ std::optional<std::string> refusal_for_reencrypt(const Options& options,
       try_rights(server, prefixes);
       Keyspace keyspace(pool.endpoint, retry_policy);
       try_rights_for_hashes(keyspace, prefixes);
+      if (check) check_types(keyspace, prefixes, check);
     });
   } catch (const Error& error) {
     return error.what();

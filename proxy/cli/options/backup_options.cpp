@@ -123,6 +123,8 @@ void add_backup_commands(CLI::App& app, int& result) {
                       backup::run_reencrypt, options, result);
   reencrypt->add_option("-o,--output", options->output, "print JSON")
       ->check(CLI::IsMember({"json"}));
+  reencrypt->add_flag("--no-save", options->skips_saves,
+                      "do not wait until the servers have saved the new values");
   reencrypt->footer(
       "Clients go on meanwhile, and expiries are kept. docs/operating/encryption.md has the "
       "steps.");

@@ -86,8 +86,8 @@ CLI::Option* add_max_pause(CLI::App& command, const char* what, ChangeOptions& c
 
 CLI::Option* add_no_save(CLI::App& command, ChangeOptions& change) {
   return command.add_flag("--no-save", change.request.skips_saves,
-                          "do not wait until the targets of the migration have saved;\n"
-                          "a power failure can then lose the migrated keys");
+                          "do not wait until the servers have saved; a power failure\n"
+                          "can then lose the keys that were migrated or rewritten");
 }
 
 void add_allow_refusals(CLI::App& command, ChangeOptions& change) {
@@ -184,6 +184,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
         "the new one, if not at its address");
   }
   add_allow_refusals(*set, change);
+  add_skip_check(*set, change);
   for (const char* verb : {"add", "remove", "replace", "weight"})
     add_migration_flags(*backend.get_subcommand(verb), change);
   for (const char* verb : {"drain", "ready"}) {

@@ -190,7 +190,8 @@ PolicyReplacement judge_replacement(const std::string& pool, const cluster::KeyP
     const bool is_exception = std::ranges::count(after.exceptions(feature), key) != 0;
     return refuse(
         is_exception
-            ? fmt::format("with a new entry of {}_except, clients would get stored bytes",
+            ? fmt::format("with a new entry of {}_except, clients would get stored bytes. If the "
+                          "servers have no such key, restart the proxies with this file",
                           config::stage_key(feature))
             : fmt::format(
                   "without a prefix of {}_prefixes, clients would get stored bytes. If that is a "

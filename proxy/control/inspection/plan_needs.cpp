@@ -16,8 +16,9 @@ namespace {
 
 /// The other commands need nothing of a server, or must work in an emergency.
 bool has_needs(const std::string& action) {
-  const auto actions = {"backend add",    "backend ramp", "backend remove", "backend replace",
-                        "backend weight", "pool set",     "pool replicas",  kRolloutAction};
+  const auto actions = {"backend add",     "backend ramp",  "backend remove",
+                        "backend replace", "backend set",   "backend weight",
+                        "pool set",        "pool replicas", kRolloutAction};
   return std::ranges::find(actions, action) != actions.end();
 }
 
@@ -59,7 +60,9 @@ void add_migration_needs(PoolNeeds& needs, const cluster::ClusterMap& map,
       ServerNeeds& server = needs_of_server(needs, one->spec);
       server.tasks.insert(serves ? redis::ServerTask::kMigration : redis::ServerTask::kFence);
       server.gets_copies = server.gets_copies || node.gets_copies;
-      if (node.gets_copies && saves) server.tasks.insert(redis::ServerTask::kSave);
+      if (!node.gets_copies || !saves) continue;
+      server.tasks.insert(redis::ServerTask::kSave);
+      server.may_skip_save = true;
     }
   }
 }
@@ -111,14 +114,17 @@ std::vector<InspectedServer> servers_to_inspect(
   return servers;
 }
 
-void add_rewrite_needs(PlanNeeds& plan, const cluster::ClusterMap& map, const cluster::Pool& pool) {
+void add_rewrite_needs(PlanNeeds& plan, const cluster::ClusterMap& map, const cluster::Pool& pool,
+                       bool saves) {
   PoolNeeds& needs = needs_of_pool(plan, map, pool);
   needs.change.rewrites = true;
   for (const cluster::Backend* one : present_servers(map, pool)) {
-    std::set<redis::ServerTask>& tasks = needs_of_server(needs, one->spec).tasks;
+    ServerNeeds& server = needs_of_server(needs, one->spec);
     // A quorum pool serves these commands by its own scripts.
-    if (!pool.spec.is_quorum()) tasks.insert(redis::ServerTask::kRewrite);
-    if (map.cluster_version >= 4) tasks.insert(redis::ServerTask::kSave);
+    if (!pool.spec.is_quorum()) server.tasks.insert(redis::ServerTask::kRewrite);
+    if (!saves || map.cluster_version < 4) continue;
+    server.tasks.insert(redis::ServerTask::kSave);
+    server.may_skip_save = true;
   }
 }
 
@@ -215,15 +221,15 @@ OrMessage<PlanNeeds> needs_of_apply(const ApplyStart& start,
     const cluster::ClusterMap& map = simulator.map();
     const cluster::Pool* pool = map.find_pool(step.pool);
     const bool rewrites = step.action == kReencryptAction;
-    if (pool == nullptr || !(has_needs(step.action) || rewrites || step.action == "backend set" ||
-                             step.action == "pool rule add" || step.action == "pool rule remove")) {
+    if (pool == nullptr || !(has_needs(step.action) || rewrites || step.action == "pool rule add" ||
+                             step.action == "pool rule remove")) {
       return base::Failure{std::string("this is no plan of quorate apply")};
     }
     step.dry_run = true;
     step.is_alone = context.is_alone;
     step.dns_pools = dns_pools;
     if (rewrites) {
-      add_rewrite_needs(plan, map, *pool);
+      add_rewrite_needs(plan, map, *pool, !step.skips_saves);
     } else if (const auto command = plan_operator_command(step, map, {}); command.ok()) {
       plan.add_step(step, command.value(), map);
     }

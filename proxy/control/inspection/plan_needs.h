@@ -22,10 +22,11 @@ namespace quorate::control {
 struct ServerNeeds {
   std::string name{};
   std::set<redis::ServerTask> tasks{};
-  bool is_new = false;       ///< the pool does not have the server yet
-  bool has_keys = false;     ///< clients read keys there now
-  bool gets_copies = false;  ///< in a migration
-  bool gets_lists = false;   ///< it is in the pool when the leases or the near cache change
+  bool is_new = false;         ///< the pool does not have the server yet
+  bool has_keys = false;       ///< clients read keys there now
+  bool gets_copies = false;    ///< in a migration
+  bool may_skip_save = false;  ///< --no-save would spare it a save
+  bool gets_lists = false;     ///< it is in the pool when the leases or the near cache change
 };
 
 struct PoolNeeds {

@@ -67,6 +67,9 @@ struct LayoutChange {
                                                   const std::string& hash) const;
 };
 
+/// Ends the warning of a scan that has run out of time.
+inline constexpr const char* kScanIsIncomplete = ", so the types of the others are unknown";
+
 /// Returns `the search index "NAME"`.
 std::string named_index(const SearchIndex& index);
 

@@ -56,6 +56,10 @@ class Types(Plans, QuorumTest):
         self.wants(**ENCRYPTED)
         self.stops('the key "user:jobs" of type "list", and encrypt_prefixes')
         self.passes("apply", "--skip-check")
+        for command in "type", "select":
+            allow_all_but(server, f"-{command}")
+            self.stops(f"refuses {command.upper()}")
+        allow_all_but(server)
         ask(server, "SELECT 3", "DEL user:jobs")
         self.passes()
 
@@ -71,7 +75,7 @@ class Types(Plans, QuorumTest):
         with Resp(self.a.proxy.address()) as client:
             self.assertEqual(client.ask_all([("HGET", "user:1", "f"), ("LLEN", "user:jobs")]), [b"v", 1])
         self.wants(encrypt_except=[])
-        self.stops('"user:jobs" of type "list"')
+        self.stops('"user:jobs" of type "list"', "apply", "--allow-refusals")
 
     @slow
     def test_leases_need_strings_and_compression_takes_any_type(self):
@@ -100,7 +104,7 @@ class Types(Plans, QuorumTest):
         self.passes()
         with Resp(self.a.proxy.address()) as client:
             self.assertEqual(client.ask("ZADD", "user:rank", 1, "a"), 1)
-        self.stops('"user:rank" of type "zset"')
+        self.stops('"user:rank" of type "zset"', "apply", "--allow-refusals")
 
     @slow
     def test_without_a_cluster_the_reload_is_checked(self):
@@ -129,7 +133,30 @@ class Types(Plans, QuorumTest):
         ask(server, "SET other v")
         self.assertIn("the types of the others are unknown", self.ok(self.a.cli(*LEASES, "--dry-run")))
         allow_all_but(server, "-scan")
-        self.assertRegex(self.a.cli(*LEASES, "--yes").stderr, "warning: the keys .* not all checked: SCAN: NOPERM")
+        self.stops("refuses SCAN, so the types of its keys are unknown", *LEASES)
+
+    @slow
+    def test_apply_reads_the_types_that_the_proxy_had_no_time_for(self):
+        class Stuck(TcpRelay):
+            """The check's own SCAN, which has a MATCH, never gets beyond its first page."""
+
+            checks = set()
+
+            def requests(self, pieces, number):
+                for one in pieces:
+                    if b"MATCH" in one:
+                        self.checks.add(number)
+                    yield one.replace(b"\\u\\s", b"\\x\\x")
+
+            def replies(self, pieces, number):
+                for one in pieces:
+                    yield one.replace(b"*2\r\n$1\r\n0\r\n*", b"*2\r\n$1\r\n1\r\n*") if number in self.checks else one
+
+        server = self.redis()
+        self.start(Stuck(self, server.address))
+        ask(server, "RPUSH user:jobs 1")
+        self.wants(**ENCRYPTED)
+        self.stops('the pool has the key "user:jobs" of type "list"')
 
 
 class Indexes(Plans):
@@ -155,6 +182,13 @@ class Indexes(Plans):
         self.stops("refuses FT._LIST")
         self.wants(backends=[[old.address, new.address]], consistency="all")
         self.passes()
+
+    @slow
+    def test_an_index_stops_a_spare_from_becoming_a_shard(self):
+        old, spare = self.redis(*SEARCH), self.redis(*SEARCH)
+        self.start(old, backends=[old.address, {"address": spare.address, "spare": True}], on_eject="spare")
+        ask(old, "FT.CREATE books ON HASH PREFIX 1 book:")
+        self.stops("search index", "backend", "set", spare.address, "--spare", "false")
 
     @slow
     def test_an_index_may_stay_on_the_default_shard(self):
@@ -230,6 +264,15 @@ class Commands(Plans):
         allow_all_but(server, "-bgrewriteaof -dump -replicaof")
         self.applied(self.a)
         self.assertEqual(self.found_keys(self.a.proxy), len(KEYS))
+
+    @slow
+    def test_without_config_no_step_waits_for_a_save(self):
+        self.start(old := self.redis("--rename-command", "CONFIG", ""))
+        ask(old, "SET user:1 v")
+        for keys in ENCRYPTED, {"backends": [old.address, self.redis("--rename-command", "CONFIG", "").address]}:
+            self.wants(**keys)
+            self.stops("does not answer CONFIG GET.*--no-save")
+            self.applied(self.a, "--no-save")
 
     @slow
     def test_a_server_that_is_down_cannot_be_fenced(self):

@@ -145,6 +145,7 @@ class NeedsChecker {
     std::string address;
     ServerNeeds needs;
     bool is_absent = false;
+    bool has_log = false;   ///< an append-only file
     std::string refusal{};  ///< the first one
     std::map<redis::ServerTask, std::string> refused_tasks{};
     std::optional<std::set<std::string>> modules{};
@@ -232,8 +233,14 @@ class NeedsChecker {
       using enum cluster::Persistence;
       const auto level = configured_persistence(connection.ask_all(ask_for_persistence(names)));
       if (level == kSnapshots) tasks.insert(redis::ServerTask::kSave);
-      if (level == kUnsyncedLog || level == kEverySecond) tasks.insert(redis::ServerTask::kSaveLog);
-      if (level == kUnknown && !server.needs.gets_copies) {  // the survey tells of a target
+      if (level == kUnsyncedLog || level == kEverySecond || (level == kUnknown && server.has_log))
+        tasks.insert(redis::ServerTask::kSaveLog);
+      const bool waits = level == kUnknown && !server.has_log;
+      if (waits && scope_ == CheckScope::kApply && server.needs.may_skip_save) {
+        server.refuse(
+            "does not answer CONFIG GET, so a step would wait until somebody makes it "
+            "save. Allow that at the server, or give --no-save");
+      } else if (waits && !server.needs.gets_copies) {  // the survey tells of a target
         verdict_.unknown.push_back(server.address +
                                    " does not answer CONFIG GET, so a step may wait until somebody "
                                    "makes it save; quorate pool save --force ends that wait");
@@ -259,9 +266,13 @@ class NeedsChecker {
     const uint32_t own = settings_of(server).db;
     if (reply.is_error()) {
       server.sizes[own] = 0;
+      if (looks_at_data_ && server.needs.has_keys && own == 0)
+        verdict_.unknown.push_back(server.address +
+                                   " refuses INFO, so only its database 0 was checked");
       return;
     }
     const redis::Info info(reply.text);
+    server.has_log = info.number("aof_enabled") != 0;
     has_functions_ = has_functions_ || info.number("number_of_libraries") != 0;
     server.modules.emplace();
     for (const std::string_view one : info.modules())
@@ -284,8 +295,8 @@ class NeedsChecker {
       const bool is_save = task == redis::ServerTask::kSave || task == redis::ServerTask::kSaveLog;
       server.refuse(why + (task == redis::ServerTask::kMigration
                                ? "; or give the keys up with --no-migrate"
-                           : is_save && server.needs.gets_copies ? "; or migrate with --no-save"
-                                                                 : ""));
+                           : is_save && server.needs.may_skip_save ? "; or give --no-save"
+                                                                   : ""));
     }
   }
 
@@ -308,7 +319,7 @@ class NeedsChecker {
       if (bytes > kMaxIndexBytes) throw keys::Error("there are too many");
       server.indexes.push_back(read_index(name.text, connection.ask({"FT.INFO", name.text})));
       for (const std::string& one : server.indexes.back().prefixes)
-        bytes += sizeof one + one.size();
+        bytes += sizeof(std::string) + one.size();
     }
   }
 
@@ -342,18 +353,30 @@ class NeedsChecker {
     CheckedServer connection = connect(server);
     uint64_t seen = 0;
     for (const auto& [database, size] : server.sizes) {
-      if (database != 0) connection.require({"SELECT", std::to_string(database)});
+      if (database != 0)
+        require_for_scan(server, "SELECT", connection.ask({"SELECT", std::to_string(database)}));
       std::string cursor = "0";
       do {
         seen += scan_page(server, connection, glob_of_prefix(*start), cursor);
         if (!server.refusal.empty()) return;
         if (cursor != "0" && common::monotonic_now() > deadline) {
           throw keys::Error("the time for the scan was over after " + base::counted(seen, "key") +
-                            ", so the types of the others are unknown");
+                            kScanIsIncomplete);
         }
       } while (cursor != "0");
     }
     server.is_scanned = true;
+  }
+
+  /// Throws if the reply is an error.
+  void require_for_scan(Server& server, const char* command, const wire::RespTree& reply) const {
+    if (!reply.is_error()) return;
+    if ((reply.is_error("NOPERM") || reply.is_error("ERR unknown")) &&
+        change_.start_of_listed_keys()) {
+      server.refuse(fmt::format(
+          "refuses {}, so the types of its keys are unknown. Allow that at the server", command));
+    }
+    throw keys::Error(redis::describe_error(command, reply.text));
   }
 
   /// Returns the number of keys.
@@ -361,6 +384,7 @@ class NeedsChecker {
                    std::string& cursor) {
     const wire::RespTree page =
         connection.ask({wire::own_spelling("SCAN"), cursor, "MATCH", glob, "COUNT", "1000"});
+    require_for_scan(server, "SCAN", page);
     if (page.elements.size() != 2) throw keys::Error(redis::describe_error("SCAN", page.summary()));
     cursor = page.elements[0].text;
     const std::vector<wire::RespTree>& names = page.elements[1].elements;
@@ -371,7 +395,7 @@ class NeedsChecker {
       const wire::RespTree type = wire::tree_of(replies[i]);
       // The pool's clients cannot use a key to which the proxy has no right.
       if (type.is_error("NOPERM") && type.text.find("key") != std::string::npos) continue;
-      if (type.is_error()) throw keys::Error(redis::describe_error("TYPE", type.text));
+      require_for_scan(server, "TYPE", type);
       judge_key(server, names[i].text, type.text);
     }
     return names.size();
