@@ -291,6 +291,7 @@ bool has_bytes_of_key(std::string_view text) {
 bool may_begin_key(std::span<const LuaToken> tokens, size_t i) {
   // In a format, the rest of the key follows from the first '%' on.
   const std::string_view text = tokens[i].text.substr(0, tokens[i].text.find('%'));
+  if (text.starts_with(".*")) return false;  // a pattern of Lua
   return tokens[i].kind == LuaToken::Kind::kString && !tokens[i - 1].is("..") &&
          !tokens[i - 1].is("==") && !tokens[i - 1].is("~=") &&
          (looks_like_key(text) || (tokens[i + 1].is("..") && has_bytes_of_key(text)));
@@ -320,6 +321,11 @@ ScriptAnalysis analyze_script(std::string_view script) {
     if (may_begin_key(tokens, i))
       analysis.key_prefixes.insert(
           tokens[i].text.substr(0, std::min<size_t>(tokens[i].text.find('%'), 128)));
+  }
+  for (size_t i = 2; i < tokens.size(); ++i) {
+    const bool counts = tokens[i - 2].is(",") && tokens[i - 1].is("#");  // for i = 1, #KEYS
+    const bool walks = tokens[i - 2].is("ipairs") || tokens[i - 2].is("pairs");
+    if (tokens[i].is("KEYS") && (counts || walks)) analysis.loops_over_keys = true;
   }
   const auto spells = [&tokens](std::initializer_list<std::string_view> names) {
     return std::ranges::any_of(tokens, [names](const LuaToken& token) {

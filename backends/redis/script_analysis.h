@@ -17,9 +17,10 @@ struct ScriptAnalysis {
   static constexpr uint32_t kAllArguments = INT32_MAX;
 
   bool uses_only_keys = false;
-  bool names_all_keys = false;  ///< it spells DBSIZE, FLUSHDB or the like
-  bool lists_keys = false;      ///< it spells KEYS or SCAN
-  bool has_bare_star = false;   ///< one of its strings begins a pattern with '*'
+  bool names_all_keys = false;   ///< it spells DBSIZE, FLUSHDB or the like
+  bool lists_keys = false;       ///< it spells KEYS or SCAN
+  bool loops_over_keys = false;  ///< it takes any number of KEYS
+  bool has_bare_star = false;    ///< one of its strings begins a pattern with '*'
   /// It reads the members of a collection and deletes, and joins no strings. So members may be
   /// keys.
   bool may_delete_members = false;

@@ -35,8 +35,11 @@ RedisDialect::RedisDialect(Core& relay)
     link::Link* link = backend.plain_link(session.flavor, session.id.place);
     if (link != nullptr && link->takes_commands() && link->redis.database == session.database)
         [[likely]] {
-      if (!needs_nothing(spec.id, request_.arguments))
+      if (spec.id == wire::RedisCommand::kGet) {
+        session.last_read_key = fingerprint_of_key(request_.arguments[1]);
+      } else if (!needs_nothing(spec.id, request_.arguments)) {
         shared_.workload.record_lone_key(session, spec, request_.arguments);
+      }
       session.last_command = static_cast<uint16_t>(spec.id);
       if (link->redis.awaits_acks) [[unlikely]]
         before_command(relay_, *link, {session, spec, request_.arguments, raw});

@@ -147,6 +147,8 @@ DispatchResult Dispatcher::dispatch(const Command& command) {
         session.listener_pool, command,
         [this](const Command& passed) { return dispatch_in_pool(passed); });
   };
+  if (command.spec.id == wire::RedisCommand::kGet)
+    session.last_read_key = fingerprint_of_key(command.arguments[1]);
   if (session.transaction == nullptr && needs_nothing(command.spec.id, command.arguments))
     return filter();
   shared_.workload.before_dispatch(command);

@@ -187,7 +187,9 @@ bool Meter::count_refusal(Session& session, uint32_t slot, link::RefusalReason r
 }
 
 void Meter::count_failure(Session& session, uint32_t slot, Failure failure) {
-  ++pools_[session.listener_pool].counters.failures[static_cast<size_t>(failure)];
+  // `pool reencrypt` finds the hashes by this error.
+  if (!session.is_raw || failure != Failure::kClientWrongtype)
+    ++pools_[session.listener_pool].counters.failures[static_cast<size_t>(failure)];
   Tracer::on_failure(session, slot, failure);
   if (session.hooks != nullptr) session.hooks->report_failure(slot, failure);
   if (Stopwatch* stopwatch = find_stopwatch(session, slot)) {

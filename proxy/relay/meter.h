@@ -66,6 +66,9 @@ class Meter {
       judge_elements(session, slot, reply);
     }
   }
+  /// Returns false for a probe, and for a client that is no application. judge() calls it for
+  /// errors.
+  bool count_refusal(Session& session, uint32_t slot, link::RefusalReason reason);
   /// Makes the next error a refusal, although it has the words of a server.
   void expect_refusal(link::RefusalReason reason) { expected_refusal_ = reason; }
   /// Notes `count` bytes that were just added to `slot`.
@@ -109,8 +112,6 @@ class Meter {
   void count_error(Session& session, uint32_t slot, std::string_view reply, link::Failure failure,
                    bool is_from_script);
   void judge_elements(Session& session, uint32_t slot, std::string_view reply);
-  /// Returns false for a probe, and for a client that is no application.
-  bool count_refusal(Session& session, uint32_t slot, link::RefusalReason reason);
   void count_failure(Session& session, uint32_t slot, link::Failure failure);
   void look_at_reply(Session& session, uint32_t slot, size_t count);
   /// Records the command in `slot`, which was just answered, if it has seen a pause.

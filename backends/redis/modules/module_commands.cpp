@@ -62,41 +62,41 @@ constexpr std::string_view kSeesOneShard =
     "of this module";
 
 /// REQUIRES: `call` is FT.CREATE, and has the name of the index.
-bool may_index_sharded_keys(const ring::PlacementSpec& placement, const wire::CommandSpec* spec,
-                            ModuleCall call) {
-  const auto may_shard = [&](std::string_view prefix) { return placement.may_shard(prefix); };
+bool any_indexed_keys(const wire::CommandSpec* spec, ModuleCall call, const SearchedKeyTest& test) {
+  const auto test_start = [&](std::string_view prefix) { return test(prefix, false); };
   const ModuleCall options = call.subspan(2, place_of_word(call.subspan(2), "schema"));
   const ModuleCall list = options.subspan(place_of_word(options, "prefix"));
   const size_t count = list.size() > 2 ? base::parse_integer<size_t>(list[1]).value_or(0) : 0;
   if (count != 0)
-    return std::ranges::any_of(list.subspan(2, std::min(count, list.size() - 2)), may_shard);
+    return std::ranges::any_of(list.subspan(2, std::min(count, list.size() - 2)), test_start);
   // RediSearch 1 indexes only what FT.ADD names, and keeps the index in keys. Later releases index
   // all keys.
   const bool is_release_1 = spec != nullptr && spec->single_key == 1 && spec->arity == -1 &&
                             place_of_word(options, "on") == options.size();
-  if (!is_release_1) return may_shard("");
+  if (!is_release_1) return test_start("");
   const auto kinds = {"idx:", "ft:", "nm:", "tag:", "geo:"};
   return std::ranges::any_of(
-      kinds, [&](const char* kind) { return may_shard(std::string(kind).append(call[1])); });
-}
-
-/// Returns true if a search would need a key that the default shard may lack.
-bool searches_sharded_keys(const ring::PlacementSpec& placement, const wire::CommandSpec* spec,
-                           ModuleCall call) {
-  const auto is_sharded = [&](std::string_view key) { return placement.is_sharded(key); };
-  if (call.size() < 3) return false;
-  if (is_word_among(call[0], {"ft.create", "ft._createifnx"}))
-    return may_index_sharded_keys(placement, spec, call);
-  if (is_word_among(call[0], {"ft.mget"})) return std::ranges::any_of(call.subspan(2), is_sharded);
-  if (is_word_among(call[0],
-                    {"ft.add", "ft.safeadd", "ft.addhash", "ft.safeaddhash", "ft.get", "ft.del"}))
-    return is_sharded(call[2]);
-  // TS.MRANGE finds a series by its labels.
-  return is_word_among(call[0], {"ts.create", "ts.alter", "ts.add", "ts.incrby", "ts.decrby"}) &&
-         is_sharded(call[1]) && place_of_word(call, "labels") + 1 < call.size();
+      kinds, [&](const char* kind) { return test_start(std::string(kind).append(call[1])); });
 }
 
 }  // namespace
+
+bool any_searched_keys(const wire::CommandSpec* spec, ModuleCall arguments,
+                       const SearchedKeyTest& test) {
+  const auto test_key = [&](std::string_view key) { return test(key, true); };
+  if (arguments.size() < 3) return false;
+  if (is_word_among(arguments[0], {"ft.create", "ft._createifnx"}))
+    return any_indexed_keys(spec, arguments, test);
+  if (is_word_among(arguments[0], {"ft.mget"}))
+    return std::ranges::any_of(arguments.subspan(2), test_key);
+  if (is_word_among(arguments[0],
+                    {"ft.add", "ft.safeadd", "ft.addhash", "ft.safeaddhash", "ft.get", "ft.del"}))
+    return test_key(arguments[2]);
+  // TS.MRANGE finds a series by its labels.
+  return is_word_among(arguments[0],
+                       {"ts.create", "ts.alter", "ts.add", "ts.incrby", "ts.decrby"}) &&
+         place_of_word(arguments, "labels") + 1 < arguments.size() && test_key(arguments[1]);
+}
 
 bool uses_unnamed_keys(const wire::CommandSpec* spec, ModuleCall arguments) {
   if ((spec != nullptr && !is_of_module(*spec)) || is_harmless_on_shards(spec, arguments))
@@ -115,9 +115,12 @@ bool uses_unnamed_keys(const wire::CommandSpec* spec, ModuleCall arguments) {
 std::optional<std::string> refusal_of_module_command(const ring::PlacementSpec& placement,
                                                      const wire::CommandSpec* spec,
                                                      ModuleCall arguments) {
+  const auto may_shard = [&placement](std::string_view key, bool is_whole) {
+    return is_whole ? placement.is_sharded(key) : placement.may_shard(key);
+  };
   if (placement.shards_all_keys()) {
     if (uses_unnamed_keys(spec, arguments)) return module_error(arguments, kSeesOneShard);
-  } else if (searches_sharded_keys(placement, spec, arguments)) {
+  } else if (any_searched_keys(spec, arguments, may_shard)) {
     return module_error(arguments,
                         "would index keys under sharded_prefixes, but a search sees only the "
                         "default shard: use a prefix outside that list");

@@ -6,6 +6,7 @@
 // names of well-known modules count. `arguments` begin with the command's name.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -18,6 +19,12 @@ namespace quorate::redis {
 
 /// Returns true for a command of a module that may use keys which it does not name.
 bool uses_unnamed_keys(const wire::CommandSpec* spec, std::span<const std::string_view> arguments);
+
+/// Takes a key, or with `is_whole` false the start of keys.
+using SearchedKeyTest = std::function<bool(std::string_view key, bool is_whole)>;
+/// Returns true if `test` holds for one of the keys that the command gives to later searches.
+bool any_searched_keys(const wire::CommandSpec* spec, std::span<const std::string_view> arguments,
+                       const SearchedKeyTest& test);
 
 /// Returns the error, without its "-", that a pool of several shards gives to a module's command.
 /// Returns nullopt for a command that it serves, and for any command of Redis itself.

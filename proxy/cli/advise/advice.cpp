@@ -77,6 +77,10 @@ class Advisor {
     widen_numbered_names(uses_);
     std::ranges::stable_sort(uses_, std::greater(), &CommandUse::count);
     std::ranges::copy_if(uses_, std::back_inserter(keyed_), &CommandUse::has_keys);
+    has_search_ = std::ranges::any_of(uses_, [](const CommandUse& use) {
+      return !use.has_keys() && use.needs_any(relay::need::kOneShard) &&
+             use.command.starts_with("ft.");
+    });
   }
 
   void judge(Advice& advice) const {
@@ -92,7 +96,7 @@ class Advisor {
     if (has_own_ring) propose_shards(advice);
     propose_list(advice, ListKind::kCompression, "compress", "To compress:");
     propose_list(advice, ListKind::kEncryption, "encrypt",
-                 "To encrypt, in place of compression and with encrypt_keys:");
+                 "To encrypt, with encrypt_keys. No key may be in both lists:");
     if (!is_redis() || pool_.is_quorum()) return;
     propose_list(advice, ListKind::kLeases, "lease",
                  "Leases refuse nothing here. List only cache-aside keys:");
@@ -136,14 +140,34 @@ class Advisor {
     return control::conflicts_among(keyed_, {plain_, layout_with(kind, list)});
   }
 
+  /// Returns true if the layout may break a command without a conflict: a script that keeps to its
+  /// hash tag as far as we see, or a search whose index is older than the workload.
+  bool has_doubt(const Uses& uses, const PoolLayout& layout) const {
+    const control::ConflictFinder change(plain_, layout);
+    const auto hides_from_search = [&layout](std::string_view key) {
+      return layout.spec.policies.of(key).encrypt ||
+             (layout.has_shards() && layout.spec.placement.is_sharded(key));
+    };
+    return std::ranges::any_of(uses, [&](const CommandUse& use) {
+      return change.shards_computed_keys(use) ||
+             (may_be_indexed(use) &&
+              std::ranges::any_of(change.examples_of(use.keys), hides_from_search));
+    });
+  }
+
+  bool may_be_indexed(const CommandUse& use) const {
+    return has_search_ && (use.command.starts_with('h') || use.command.starts_with("json."));
+  }
+
   // ---- Verdicts.
 
   Compatibility verdict_on(const Uses& uses, const PoolLayout& layout) const {
     using enum Compatibility::Works;
     Compatibility verdict{.works = keyed_.empty() ? kUnknown : kYes};
+    if (has_doubt(uses, layout)) verdict.works = kUnknown;
     for (const CommandUse& one : summarize(control::conflicts_among(uses, {plain_, layout}))) {
       if (verdict.works != kNo)
-        verdict.works = one.needs_any(relay::need::kComputed) ? kUnknown : kNo;
+        verdict.works = one.needs_any(relay::need::kGuessed) ? kUnknown : kNo;
       verdict.conflicts.push_back(conflict_text(one, now_ms_));
       std::string name = control::command_text(one.command);
       if (std::ranges::count(verdict.commands, name) == 0)
@@ -205,7 +229,7 @@ class Advisor {
                         .encryption = verdict(ListKind::kEncryption)};
     for (const CommandUse& use : uses) {
       if (use.command != "multi" &&
-          !use.needs_any(relay::need::kComputed | relay::need::kUndeclared))
+          !use.needs_any(relay::need::kGuessed | relay::need::kUndeclared))
         advice.commands += use.count;
     }
     if (!is_redis()) return advice;
@@ -245,7 +269,8 @@ class Advisor {
         if (list.size() == cluster::kMaxListedPrefixes || has_one_of(prefix, list)) break;
         if (!tried.insert(prefix).second) continue;
         if ((takes_only_caches || prefix != prefixes.front()) && !has_cache(prefix)) continue;
-        if (conflicts_with(ListKind::kShards, {{std::string(prefix)}}).empty())
+        const PoolLayout layout = layout_with(ListKind::kShards, {{std::string(prefix)}});
+        if (verdict_on(keyed_, layout).works == Compatibility::Works::kYes)
           list.emplace_back(prefix);
       }
     }
@@ -258,6 +283,11 @@ class Advisor {
       advice.toml += "# All keys can be sharded.\n";
       return;
     }
+    // Another list would migrate keys.
+    if (const Prefixes& present = pool_.placement.sharded_prefixes;
+        !pool_.placement.shards_all_keys() && !present.empty() &&
+        verdict_on(uses_, layout_with(ListKind::kShards, {present})).conflicts.empty())
+      return add_setting(advice, "", "sharded_prefixes", present);
     const auto needs = [this](relay::Needs bit) {
       return std::ranges::any_of(
           uses_, [bit](auto& use) { return !use.has_keys() && use.needs_any(bit); });
@@ -327,14 +357,16 @@ class Advisor {
 
   ProposedList new_list(ListKind kind) const {
     const Prefixes caches = caches_beside(conflicts_with(kind, {{""}}));
-    if (kind == ListKind::kEncryption && !caches.empty()) {
+    if (kind == ListKind::kEncryption && !caches.empty() && !has_search_) {
       if (ProposedList all = with_exceptions(kind, {{""}}); !all.prefixes.empty()) return all;
     }
     Prefixes tops;
     for (const CommandUse& use : keyed_) {
       const auto prefixes = control::natural_prefixes(use.keys.view());
       if (prefixes.empty() || std::ranges::count(caches, use.keys.prefix) == 0) continue;
-      if (kind == ListKind::kEncryption || is_cache_command(use))
+      const bool compresses_hash =
+          kind == ListKind::kCompression && !has_search_ && use.command.starts_with('h');
+      if (kind == ListKind::kEncryption || is_cache_command(use) || compresses_hash)
         tops.emplace_back(prefixes.front());
     }
     tops = ring::shortest_prefixes(std::move(tops));
@@ -344,6 +376,8 @@ class Advisor {
              std::ranges::any_of(conflicts_with(kind, {{top}}), is_lock);
     };
     if (kind == ListKind::kLeases) std::erase_if(tops, is_no_cache);
+    std::erase_if(tops,
+                  [&](const auto& top) { return has_doubt(keyed_, layout_with(kind, {{top}})); });
     return with_exceptions(kind, {tops});
   }
 
@@ -358,16 +392,24 @@ class Advisor {
     if (is_optional) advice.toml += fmt::format("# {}\n", heading);
     const bool stores_plaintext =
         !is_optional && kind == ListKind::kEncryption && !conflicts_with(kind, present).empty();
-    const bool ends_prefix = stores_plaintext && list.prefixes != present.prefixes;
-    if (stores_plaintext) {
-      advice.toml += ends_prefix ? "# A whole prefix would become plaintext. Rather give the "
-                                   "refused commands other keys:\n"
-                                 : "# The servers get the plaintext of the exceptions.\n";
+    if (stores_plaintext && list.prefixes != present.prefixes) {
+      list = present;  // no advice ends the encryption of a whole prefix
+      advice.toml +=
+          fmt::format("# {} stays refused. Give it keys under encrypt_except, or accept that.\n",
+                      use_text(conflicts_with(kind, present).front()));
+    } else if (stores_plaintext) {
+      advice.toml += "# The servers get the plaintext of the exceptions.\n";
     }
-    const std::string_view start = is_optional || ends_prefix ? "# " : "";
+    const std::string_view start = is_optional ? "# " : "";
     add_setting(advice, start, name + "_prefixes", list.prefixes);
     if (!list.exceptions.empty() || !present.exceptions.empty())
       add_setting(advice, start, name + "_except", list.exceptions);
+    const auto writes_hash = [&list](const CommandUse& use) {
+      return (use.command == "hset" || use.command == "hmset") &&
+             has_one_of(use.keys.prefix, list.prefixes);
+    };
+    if (kind == ListKind::kCompression && !has_search_ && std::ranges::any_of(keyed_, writes_hash))
+      advice.toml += "# compress_hashes = true\n";
   }
 
   static void add_setting(Advice& advice, std::string_view start, const std::string& key,
@@ -383,6 +425,7 @@ class Advisor {
   Uses uses_;         // the busiest first
   Uses keyed_;        // those of them with keys
   PoolLayout plain_;  // one server without any list
+  bool has_search_ = false;
 };
 
 }  // namespace

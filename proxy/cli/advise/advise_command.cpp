@@ -167,9 +167,9 @@ void write_advice(const Advice& advice, const AdviseOptions& options, std::ostre
                       has_list ? ", only with the sharded_prefixes below" : "");
   if (advice.quorum) write_compatibility("works in quorum", *advice.quorum, out);
   write_prefix_table(advice, out);
-  Table refusals({"REFUSED", "REASON", "KEYS", "COUNT", "LAST"});
+  Table refusals({"REFUSED", "COMMAND", "KEYS", "COUNT", "LAST"});
   for (const admin::RefusalReply& one : advice.refusals) {
-    refusals.add({one.command, one.reason, cell_of(one.prefix), base::format_count(one.count),
+    refusals.add({one.reason, one.command, cell_of(one.prefix), base::format_count(one.count),
                   base::format_date_ms(static_cast<int64_t>(one.last_ms))});
   }
   refusals.write_section(out);

@@ -100,6 +100,8 @@ void MonitorTrace::add_of_client(const std::string& client, redis::Arguments wor
   const auto found = transactions_.find(client);
   Transaction* transaction = found != transactions_.end() ? &found->second : nullptr;
   const bool is_queued = transaction != nullptr && transaction->is_open;
+  const uint16_t key = redis::fingerprint_of_key(words.size() > 1 ? words[1] : "");
+  const auto read = readers_.extract(client);
   redis::add_command({.spec = lookup.error == wire::CommandError::kNone ? *lookup.spec : spec,
                       .arguments = words,
                       .hash_tag = hash_tag_,
@@ -107,10 +109,11 @@ void MonitorTrace::add_of_client(const std::string& client, redis::Arguments wor
                       .is_queued = is_queued,
                       .script = script_of(spec, words),
                       .has_script_trace = true,
-                      .follows_get = readers_.erase(client) != 0},
+                      .follows_get = read && read.mapped().value_or(key) == key},
                      recent_);
   if (readers_.size() >= kMaxTraceEntries) readers_.clear();
-  if (spec.id == kGet || spec.id == kMget) readers_.insert(client);
+  if (spec.id == kGet || spec.id == kMget)
+    readers_[client] = spec.id == kGet ? std::optional(key) : std::nullopt;
   if (spec.id == kExec || spec.id == kDiscard || spec.id == kReset ||
       (spec.id == kUnwatch && !is_queued)) {
     transactions_.erase(client);

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -42,7 +43,8 @@ class MonitorTrace {
   const std::string hash_tag_;
   relay::Workload recent_;  // since `merged_ms_`
   relay::Workload sum_;
-  std::set<std::string> readers_;  // the clients whose last command was GET or MGET
+  // The clients whose last command was MGET, or GET of a key with this fingerprint.
+  std::map<std::string, std::optional<uint16_t>> readers_;
   std::set<std::string> guessed_;
   std::string guessed_name_;
   uint64_t first_ms_ = 0;

@@ -80,8 +80,10 @@ std::string frequency_text(const CommandUse& use, uint64_t now_ms) {
 std::string_view why_in_conflict(const CommandUse& use) {
   if (use.lacks_script && use.needs_any(need::kComputed))
     return "no proxy has seen the text of the script";
+  if (use.needs_any(need::kVariadic)) return "its script takes any number of keys";
   switch (*use.refusal) {
     case RefusalReason::kCrossShard:
+      if (use.has_keys() && use.command.starts_with("ft.")) return "a search sees only one shard";
       if (!use.has_keys()) return "it needs all keys on one server";
       return use.needs_any(need::kOneShard) ? "its keys have no common hash tag"
                                             : "its hash tag would not keep its keys together";
@@ -104,28 +106,37 @@ std::string_view why_in_conflict(const CommandUse& use) {
 
 std::vector<CommandUse> uses_in(const relay::Workload& workload) {
   std::vector<CommandUse> uses;
-  std::map<std::string_view, uint64_t> crossings;  // by command
-  std::set<std::string_view> known_scripts;
+  std::map<std::string_view, const relay::Workload::Rows*> crossings;  // by command
+  std::map<std::string_view, bool> known_scripts;  // true if the script computes keys
   for (const auto& [kind, rows] : workload.kinds()) {
+    if (kind.refusal == RefusalReason::kCrossShard) crossings[kind.command] = &rows;
     for (const relay::Workload::Row& row : rows) {
-      if (kind.refusal == RefusalReason::kCrossShard) crossings[kind.command] += row.count;
-      if (kind.needs == need::kKnownScript) {
-        if (row.keys.suffix == relay::Suffix::kNone) known_scripts.insert(row.keys.prefix);
+      if ((kind.needs & need::kKnownScript) != 0) {
+        if (row.keys.suffix == relay::Suffix::kNone)
+          known_scripts[row.keys.prefix] = (kind.needs & need::kComputed) != 0;
       } else if (!kind.refusal && !link::is_capability_probe(kind.command, "")) {
         uses.push_back({kind, row});
       }
     }
   }
+  // The proxy that knows a script may have seen it with other keys.
   std::erase_if(uses, [&](const CommandUse& use) {
-    return use.needs_any(need::kUnknownScript) && known_scripts.contains(use.keys.prefix);
+    const auto script = known_scripts.find(use.keys.prefix);
+    return use.needs_any(need::kUnknownScript) && script != known_scripts.end() &&
+           (!script->second || use.others.suffix == relay::Suffix::kNoKey);
   });
   for (CommandUse& use : uses) {
     if (use.needs_any(need::kMissBefore) && !may_follow_misses(use, uses))
       use.needs |= need::kNoLeases;
-    const auto refused = crossings.find(use.command);
-    use.always_crosses = refused != crossings.end() && refused->second >= use.count;
+    if (const auto refused = crossings.find(use.command); refused != crossings.end()) {
+      // A refusal has only the first key of its command.
+      use.always_crosses = std::ranges::any_of(*refused->second, [&use](const auto& row) {
+        return row.count >= use.count &&
+               (row.keys.view() == use.keys.view() || row.keys.view() == use.others.view());
+      });
+    }
     if (!use.needs_any(need::kUnknownScript)) continue;
-    use.lacks_script = true;
+    use.lacks_script = !known_scripts.contains(use.keys.prefix);
     use.needs ^= need::kUnknownScript;
     use.needs |= need::kComputed | need::kNoPolicy | need::kNoQuorum;
     use.keys = std::exchange(use.others, {});
@@ -254,7 +265,8 @@ std::optional<RefusalReason> ConflictFinder::conflict_of(const CommandUse& use) 
   // Declared keys pass while they happen to be on one shard. Undeclared keys never do.
   const bool is_declared = !use.needs_any(kOfOtherKeys);
   if (crosses_shards(use, before_) && !gains(is_sharded) &&
-      !(moves_keys_ && is_declared && use.has_keys() && !use.always_crosses)) {
+      !(moves_keys_ && is_declared && use.has_keys() && !use.always_crosses &&
+        !use.needs_any(need::kVariadic))) {
     return std::nullopt;
   }
   return is_declared ? RefusalReason::kCrossShard : RefusalReason::kUndeclaredKey;
@@ -270,6 +282,11 @@ std::vector<std::string> ConflictFinder::unseen_prefixes(std::span<const Command
     if (restricts(prefix) && std::ranges::none_of(uses, is_under)) unseen.push_back(prefix);
   }
   return unseen;
+}
+
+bool ConflictFinder::shards_computed_keys(const CommandUse& use) const {
+  const auto is_spread = [this](std::string_view key) { return is_sharded(after_, key); };
+  return use.needs_any(need::kComputed) && std::ranges::any_of(examples_of(use.keys), is_spread);
 }
 
 bool ConflictFinder::adds_leases(const relay::KeyPattern& keys) const {
@@ -323,7 +340,8 @@ std::vector<CommandUse> summarize(std::span<const CommandUse> conflicts) {
     sum.count = may_repeat ? std::max(sum.count, one.count) : sum.count + one.count;
     sum.first_ms = std::min(sum.first_ms, one.first_ms);
     sum.last_ms = std::max(sum.last_ms, one.last_ms);
-    if ((one.needs & kOfOtherKeys) < (sum.needs & kOfOtherKeys)) sum.needs = one.needs;
+    constexpr relay::Needs kDoubts = kOfOtherKeys | need::kVariadic;
+    if ((one.needs & kDoubts) < (sum.needs & kDoubts)) sum.needs = one.needs;
   }
   std::vector<CommandUse> rows;
   rows.reserve(sums.size());

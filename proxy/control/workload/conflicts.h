@@ -25,8 +25,8 @@ struct CommandUse : relay::CommandKind, relay::Workload::Row {
   }
 };
 
-/// Returns the rows without the actual refusals and the probes. The calls of a script whose text no
-/// proxy has seen count as calls that compute their keys.
+/// Returns the rows without the actual refusals and the probes. A call of a script whose text the
+/// proxy lacked counts as one that computes its keys, unless another proxy knows better.
 std::vector<CommandUse> uses_in(const relay::Workload& workload);
 /// Returns the actual refusals.
 std::vector<CommandUse> refusals_in(const relay::Workload& workload);
@@ -54,6 +54,8 @@ class ConflictFinder {
   std::optional<link::RefusalReason> conflict_of(const CommandUse& use) const;
   /// Returns the new prefixes under which no command was seen. For new shards that may be "".
   std::vector<std::string> unseen_prefixes(std::span<const CommandUse> uses) const;
+  /// Returns true if a script may leave its shard, although no conflict shows that.
+  bool shards_computed_keys(const CommandUse& use) const;
   /// Returns true if some of these keys get leases.
   bool adds_leases(const relay::KeyPattern& keys) const;
   /// Returns a key of the pattern for each way in which the two layouts may treat its keys.

@@ -48,7 +48,7 @@ void add_conflict_lines(const std::vector<CommandUse>& conflicts, std::string_vi
     const bool is_silent = row.needs_any(relay::need::kUndeclared | relay::need::kComputed) &&
                            row.refusal >= link::RefusalReason::kCompression;
     lines.push_back(
-        fmt::format("this {} {} {}{}", row.needs_any(relay::need::kComputed) ? "may" : "would",
+        fmt::format("this {} {} {}{}", row.needs_any(relay::need::kGuessed) ? "may" : "would",
                     is_silent ? "break" : "refuse", conflict_text(row, now_ms), suffix));
   }
   if (rows.size() > kMaxLines) lines.push_back(fmt::format("and {} more", rows.size() - kMaxLines));
@@ -77,6 +77,17 @@ void add_exception_lines(const std::vector<CommandUse>& conflicts,
   }
 }
 
+void add_acceptance_line(const std::vector<CommandUse>& conflicts,
+                         std::vector<std::string>& lines) {
+  std::vector<std::string> entries;
+  for (const CommandUse& one : summarize(conflicts)) {
+    entries.push_back(quoted_prefix(
+        fmt::format("{} {}{}{}", link::name_of(*one.refusal), command_text(one.command),
+                    one.keys.prefix.empty() ? "" : " ", one.keys.prefix)));
+  }
+  if (!entries.empty()) lines.push_back("accept_refusals can accept " + listed(entries));
+}
+
 /// Says how far the absence of conflicts can be trusted.
 void add_coverage_lines(const ConflictFinder& change, const std::vector<CommandUse>& uses,
                         const relay::Workload& workload, const std::string& pool,
@@ -85,7 +96,8 @@ void add_coverage_lines(const ConflictFinder& change, const std::vector<CommandU
   std::vector<std::string> unseen = change.unseen_prefixes(uses);
   if (std::ranges::none_of(uses, &CommandUse::has_keys)) {
     return lines.push_back(fmt::format(
-        "the effect on applications is unknown: pool {} has had no traffic in {}", pool, time));
+        "the effect on applications is unknown: pool {} has had no command with a key in {}", pool,
+        time));
   }
   if (!unseen.empty()) {
     std::ranges::transform(unseen, unseen.begin(), quoted_prefix);
@@ -167,6 +179,7 @@ Prediction predict(const FleetWorkload& workload, const PoolLayouts& before,
     add_conflict_lines({accepted, conflicts.end()}, where + "; accept_refusals has it",
                        workload.now_ms, lines);
     add_exception_lines({conflicts.begin(), accepted}, layout.spec.policies, lines);
+    add_acceptance_line({conflicts.begin(), accepted}, lines);
     prediction.has_refusals = prediction.has_refusals || accepted != conflicts.begin();
     if (change.adds_leases({"", relay::Suffix::kAny}))
       lines.emplace_back("unknown: whether the keys that get leases are only cache-aside keys");

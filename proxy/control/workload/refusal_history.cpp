@@ -25,9 +25,12 @@ const char* remedy_for(link::RefusalReason reason) {
     case kConsistency:
       return "give the application a pool whose consistency serves this command; \"all\" serves "
              "nearly all";
-    case kCompression: return "list these keys in compress_except";
-    case kEncryption: return "if these keys need no encryption, list them in encrypt_except";
-    case kLeases: return "list these keys in lease_except";
+    case kCompression:
+      return "list these keys in compress_except, or take their entry out of compress_prefixes";
+    case kEncryption:
+      return "keep these keys under a prefix of their own, and list that in encrypt_except";
+    case kLeases:
+      return "list these keys in lease_except, or take their entry out of lease_prefixes";
     case kDatabase: return "let all clients select the number of the pool's setting `database`";
     case kAdminCommand:
       return "if the client should administer the servers, grant that in `users`, or for memcached "
@@ -74,18 +77,21 @@ std::vector<CommandUse> RefusalHistory::repeated(std::span<const std::string> ac
                                                  uint64_t now_ms) const {
   std::vector<CommandUse> all;
   for (const auto& [kind, latest] : latest_) {
-    std::vector<CommandUse> recent;
+    // The refusals of the last hour of a command count. Older ones count only if these are too few.
+    std::vector<CommandUse> recent;  // the newest first
     uint64_t count = 0;
-    for (const CommandUse& one : latest) {
-      if (elapsed_ms(one.last_ms, now_ms) > kWindowMs || is_accepted(one, accepted)) continue;
-      recent.push_back(one);
-      count += one.count;
+    for (auto one = latest.rbegin(); one != latest.rend(); ++one) {
+      if (is_accepted(*one, accepted)) continue;
+      const uint64_t window_ms = (count < kRepeatedCount ? 72 : 1) * uint64_t{3'600'000};
+      if (!recent.empty() && elapsed_ms(one->last_ms, recent.front().last_ms) > window_ms) break;
+      recent.push_back(*one);
+      count += one->count;
     }
     if (count < kRepeatedCount) continue;
-    const uint64_t last_ms = recent.back().last_ms;
+    const uint64_t last_ms = recent.front().last_ms;
     const uint64_t gap_ms =
-        elapsed_ms(recent.front().last_ms, last_ms) / std::max<size_t>(recent.size() - 1, 1);
-    if (elapsed_ms(last_ms, now_ms) <= std::max(kShortestMs, 2 * gap_ms))
+        elapsed_ms(recent.back().last_ms, last_ms) / std::max<size_t>(recent.size() - 1, 1);
+    if (elapsed_ms(last_ms, now_ms) <= std::clamp(2 * gap_ms, kShortestMs, kLongestMs))
       all.insert(all.end(), recent.begin(), recent.end());
   }
   return summarize(all);

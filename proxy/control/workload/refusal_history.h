@@ -25,11 +25,12 @@ std::vector<admin::RefusalReply> refusal_replies(const relay::Workload& workload
 
 class RefusalHistory {
  public:
-  /// A command repeats if it is refused so often for one reason, within kWindowMs.
+  /// A command repeats if it is refused so often for one reason, within three days. So a nightly
+  /// job counts, too.
   static constexpr uint64_t kRepeatedCount = 3;
-  static constexpr uint64_t kWindowMs = 3'600'000;
-  /// It goes on for twice the time between its refusals, and at least for this time.
+  /// It goes on for twice the time between its refusals, within these bounds.
   static constexpr uint64_t kShortestMs = 30'000;
+  static constexpr uint64_t kLongestMs = uint64_t{2} * 3'600'000;
 
   /// `news` has only commands that no earlier call had.
   void add(const relay::Workload& news, std::span<const std::string> accepted, uint64_t now_ms);

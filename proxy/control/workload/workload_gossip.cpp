@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/base/limits.h"
 #include "proxy/control/phrases.h"
 
 namespace quorate::control {
@@ -31,6 +32,13 @@ bool WorkloadGossip::add_sum(const std::string& pool, const relay::Workload& sum
   return true;
 }
 
+bool WorkloadGossip::admits(uint64_t link, size_t bytes) {
+  if ((admitted_bytes_[link] += bytes) <= 8 * limits::kKiB) return true;
+  if ((shared_bytes_ += bytes) <= 2 * limits::kMiB) return true;
+  repaired_at_ = seconds_ + kSecondsBetweenSums + sum_.pools.size();
+  return false;
+}
+
 void WorkloadGossip::forget(const std::string& pool) {
   news_.erase(pool);
   sum_.pools.erase(pool);
@@ -48,6 +56,8 @@ std::vector<WorkloadGossip::Message> WorkloadGossip::take_news(std::span<const u
 
 std::vector<WorkloadGossip::Message> WorkloadGossip::on_second(std::span<const uint64_t> links,
                                                                uint64_t now_ms) {
+  admitted_bytes_.clear();
+  shared_bytes_ = 0;
   if (seconds_++ % kSecondsBetweenSums == 0) {
     for (auto& [name, pool] : sum_.pools) pool.expire(elapsed_ms(kRetentionMs, now_ms));
   }

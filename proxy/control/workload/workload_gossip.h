@@ -31,6 +31,11 @@ class WorkloadGossip {
                 uint64_t now_ms);
   /// Likewise, for the sum of another proxy or of the last process.
   bool add_sum(const std::string& pool, const relay::Workload& sum, uint64_t now_ms);
+  /// Returns false if an observer's report must be dropped, because the thread also runs Raft. Each
+  /// link has a small allowance of its own in each second, and all share a large one.
+  bool admits(uint64_t link, size_t bytes);
+  /// Returns true until the next sums have repaired a dropped report.
+  bool lacks_reports() const { return seconds_ < repaired_at_; }
   /// Adds a second to the time for which a pool was watched.
   void count_second(const std::string& pool) { table_of(pool).watched_ms += 1000; }
   void forget(const std::string& pool);
@@ -59,7 +64,10 @@ class WorkloadGossip {
   relay::Workloads news_;
   bool is_urgent_ = false;
   uint64_t seconds_ = 0;
-  std::map<uint64_t, Round> rounds_;  // by link
+  std::map<uint64_t, Round> rounds_;           // by link
+  std::map<uint64_t, size_t> admitted_bytes_;  // by link, in this second
+  size_t shared_bytes_ = 0;                    // likewise, of the large allowance
+  uint64_t repaired_at_ = 0;                   // in `seconds_`
 };
 
 }  // namespace quorate::control

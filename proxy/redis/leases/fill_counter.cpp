@@ -12,6 +12,10 @@ namespace quorate::redis {
 
 namespace {
 
+constexpr std::string_view kNeedsMiss =
+    "-ERR a SET with NX under lease_prefixes needs a miss before it; put locks and counters into "
+    "lease_except\r\n";
+
 std::string_view reply_to_fill(const FillCounter::Place& place, std::string_view outcomes) {
   using Form = FillCounter::Place::Form;
   if (place.form == Form::kPlain) return kOkReply;
@@ -22,10 +26,7 @@ std::string_view reply_to_fill(const FillCounter::Place& place, std::string_view
         base::parse_integer<size_t>(code.text).value_or(0) % link::kFillOutcomeNames.size());
     if (outcome == link::FillOutcome::kStored) return is_setnx ? ":1\r\n" : kOkReply;
     // A lock would seem to be held for ever.
-    if (outcome == link::FillOutcome::kUnleased && !place.follows_miss) {
-      return "-ERR a SET with NX under lease_prefixes needs a miss before it; put locks and "
-             "counters into lease_except\r\n";
-    }
+    if (outcome == link::FillOutcome::kUnleased && !place.follows_miss) return kNeedsMiss;
   }
   if (is_setnx) return ":0\r\n";
   return place.is_resp3 ? "_\r\n" : "$-1\r\n";
@@ -47,7 +48,8 @@ bool count_fills(PoolRuntime& pool, std::string_view reply) {
   return true;
 }
 
-std::string_view FillCounter::on_reply(Session&, std::string_view note, std::string_view reply) {
+std::string_view FillCounter::on_reply(Session& session, std::string_view note,
+                                       std::string_view reply) {
   const auto first_place = [&note] {
     Place place;
     std::memcpy(&place, note.data(), sizeof place);
@@ -70,7 +72,10 @@ std::string_view FillCounter::on_reply(Session&, std::string_view note, std::str
       out_.append(cursor.skip());
       continue;
     }
-    out_.append(for_client(cursor.skip()));
+    const std::string_view element = for_client(cursor.skip());
+    if (element == kNeedsMiss)
+      relay_.meter.count_refusal(session, session.slots.head(), link::RefusalReason::kLeases);
+    out_.append(element);
     note.remove_prefix(sizeof(Place));
   }
   return out_.append(cursor.rest());

@@ -149,8 +149,27 @@ class CallRows {
     }
     if (script == nullptr && is_evalsha(call_.spec.id))
       return add(need::kUnknownScript | need::kOneShard, name_of_script());
-    if (script != nullptr) add(need::kKnownScript, {script->name, relay::Suffix::kNone});
-    if (script == nullptr || !script->uses_only_keys) add_computed_keys();
+    const bool computes = script == nullptr || !script->uses_only_keys;
+    if (script != nullptr) {
+      add(need::kKnownScript | (computes ? need::kComputed : 0),
+          {script->name, relay::Suffix::kNone});
+    }
+    if (computes) add_computed_keys();
+  }
+
+  /// Redisson renews all its locks by one script. That may have run with only one lock so far.
+  void add_variadic_script() {
+    const Arguments declared = own_keys();
+    if (declared.size() == 1 && !has_tag(declared.front()))
+      add(need::kVariadic | need::kOneShard | need::kNoQuorum, pattern_of(declared.front()));
+  }
+
+  /// A search reads the values on the server, and sees only one server.
+  void add_searched_keys() {
+    any_searched_keys(&call_.spec, call_.arguments, [this](std::string_view key, bool is_whole) {
+      add(need::kOneShard | need::kNoEncryption, is_whole ? pattern_of(key) : pattern_under(key));
+      return false;
+    });
   }
 
  private:
@@ -225,9 +244,9 @@ class CallRows {
     if (own_keys().empty()) add(needs, first ? namespace_of(*first) : KeyPatternView());
     for (const std::string_view key : own_keys()) add(needs, namespace_of(key));
     for (const std::string_view word : script_arguments()) {
-      if (!looks_like_key(word) || (is_tagged && has_tag(word))) continue;
+      if (!looks_like_key(word) || (is_tagged && hashed(word) == hashed(*first))) continue;
       const KeyPatternView keys = namespace_of(word);
-      if (is_tagged && !keys.prefix.ends_with(':')) continue;  // a token, or an id
+      if (is_tagged && !has_tag(word) && !keys.prefix.ends_with(':')) continue;  // a token
       add(kNeedsOfScriptKey | need::kComputed | need::kOneShard, keys);
       if (is_tagged) add(need::kComputed | need::kOneShard, pattern_of(*first));
     }
@@ -289,6 +308,7 @@ ScriptFacts::ScriptFacts(std::string_view text)
   uses_only_keys = analysis.uses_only_keys;
   names_all_keys = analysis.names_all_keys;
   lists_keys = analysis.lists_keys;
+  loops_over_keys = analysis.loops_over_keys;
   may_use_any_key = analysis.may_delete_members || (lists_keys && analysis.has_bare_star);
   key_prefixes.assign(analysis.key_prefixes.begin(), analysis.key_prefixes.end());
   if (!publishes) return;
@@ -324,9 +344,13 @@ relay::Needs needs_of(const ObservedCall& call) {
 }
 
 void add_command(const ObservedCall& call, relay::Workload& workload) {
-  if (call.spec.id == wire::RedisCommand::kUnknown && uses_unnamed_keys(&call.spec, call.arguments))
-    return CallRows(call, workload, workload.begin_call())
-        .add(need::kOneShard | need::kNoQuorum, {});
+  if (call.spec.id == wire::RedisCommand::kUnknown) {
+    CallRows(call, workload, workload.begin_call(0)).add_searched_keys();
+    if (uses_unnamed_keys(&call.spec, call.arguments)) {
+      return CallRows(call, workload, workload.begin_call())
+          .add(need::kOneShard | need::kNoQuorum, {});
+    }
+  }
   const wire::KeyWalk keys(call.spec, call.arguments);
   const bool has_keys = !keys.empty() && !names_channels(call.spec);
   const bool hides_keys = keys.error() == wire::KeyError::kAskServer && call.arguments.size() > 1;
@@ -344,6 +368,8 @@ void add_command(const ObservedCall& call, relay::Workload& workload) {
     rows.add(need::kNoQuorum, {});
   }
   if (!has_keys && call.is_queued) rows.add_queued_script_without_keys();
+  if (is_script && call.script != nullptr && call.script->loops_over_keys)
+    rows.add_variadic_script();
   if (is_script && !call.has_script_trace) rows.add_script();
 }
 

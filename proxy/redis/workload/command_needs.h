@@ -21,6 +21,7 @@ struct ScriptFacts {
   bool uses_only_keys = false;
   bool names_all_keys = false;
   bool lists_keys = false;
+  bool loops_over_keys = false;
   bool may_use_any_key = false;
   bool publishes = false;
   std::vector<size_t> channels;  ///< the indexes of KEYS that are channels, from 1
@@ -36,7 +37,7 @@ struct ObservedCall {
   bool is_queued = false;                    ///< after MULTI
   const ScriptFacts* script = nullptr;       ///< nullptr if the text is not known
   bool has_script_trace = false;             ///< add_script_command() will follow
-  bool follows_get = false;                  ///< the client's last command was GET or MGET
+  bool follows_get = false;  ///< the client's last command was MGET, or GET of its key
 };
 
 /// Returns true if the command works in every pool and on every key, outside a transaction. A
@@ -54,6 +55,13 @@ struct ObservedCall {
   return id == kSetex || id == kPsetex ||
          ((id == kMget || id == kMset || id == kDel || id == kUnlink) &&
           arguments.size() <= kFewKeys);
+}
+
+/// Tells a key from its lock, such as "page:7" from "page:7:lock". Each GET pays for this, so it is
+/// no hash.
+[[gnu::always_inline]] inline uint16_t fingerprint_of_key(std::string_view key) {
+  return key.empty() ? 0
+                     : static_cast<uint16_t>(key.size() << 8U | static_cast<uint8_t>(key.back()));
 }
 
 /// Returns the needs that do not depend on the names of the keys.

@@ -11,9 +11,11 @@ namespace quorate::redis {
 
 namespace {
 
-bool follows_get(const Session& session) {
+bool follows_get(const Session& session, Arguments arguments) {
   const auto last = static_cast<wire::RedisCommand>(session.last_command);
-  return last == wire::RedisCommand::kGet || last == wire::RedisCommand::kMget;
+  return last == wire::RedisCommand::kMget ||
+         (last == wire::RedisCommand::kGet && arguments.size() > 1 &&
+          session.last_read_key == fingerprint_of_key(arguments[1]));
 }
 
 /// Returns a number that differs between calls of the fast path whose needs differ, or 0 if only
@@ -22,7 +24,8 @@ size_t number_of_form(const Session& session, wire::RedisCommand id, Arguments a
   using enum wire::RedisCommand;
   constexpr size_t kFewArguments = 1000;
   if (id == kSet || id == kSetnx) {
-    size_t options = follows_get(session) ? 3 : 1;  // and a bit for the first letter of each
+    size_t options =
+        follows_get(session, arguments) ? 3 : 1;  // and a bit for the first letter of each
     for (const std::string_view word : arguments.subspan(3)) {
       if (!word.empty() && word[0] > '9') options |= size_t{1} << (word[0] % 32);
     }
@@ -37,7 +40,7 @@ size_t number_of_form(const Session& session, wire::RedisCommand id, Arguments a
 
 void WorkloadRecorder::before_dispatch(const Command& command) {
   Session& session = command.session;
-  follows_get_ = follows_get(session);
+  follows_get_ = follows_get(session, command.arguments);
   if (has_trait(command.spec.id, wire::CommandTrait::kRunsScript)) {
     if (command.arguments.size() > 3 && command.arguments[2] != "0")
       relay::Tracer::note_key(session, command.arguments[3]);
@@ -73,11 +76,12 @@ void WorkloadRecorder::record(const Command& command) {
   RecentKind& kind = recent_[static_cast<size_t>(spec.id)];
   const size_t form = number_of_form(session, spec.id, arguments);
   if (kind.workload != &workload || kind.form != form || form == 0) [[unlikely]]
-    kind = {&workload,
-            &workload.rows_of({spec.name, needs_of({.spec = spec,
-                                                    .arguments = arguments,
-                                                    .follows_get = follows_get(session)})}),
-            form};
+    kind = {
+        &workload,
+        &workload.rows_of({spec.name, needs_of({.spec = spec,
+                                                .arguments = arguments,
+                                                .follows_get = follows_get(session, arguments)})}),
+        form};
   workload.add_call(*kind.rows, arguments[spec.single_key]);
 }
 

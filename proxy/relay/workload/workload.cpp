@@ -82,8 +82,12 @@ Workload::Row& Workload::row_of(Rows& rows, KeyPatternView keys) {
   if (rows.size() >= kMaxRowsOfKind) {
     generalize(rows);
   } else if (row_count_ >= max_rows_) {
+    // Only a hostile sender has so many kinds. It must not get a long search for each row.
+    constexpr size_t kMaxSearchedKinds = 256;
     const auto size_of = [](const auto& kind) { return kind.second.size(); };
-    Rows& largest = std::ranges::max_element(kinds_, {}, size_of)->second;
+    Rows& largest = kinds_.size() > kMaxSearchedKinds
+                        ? rows
+                        : std::ranges::max_element(kinds_, {}, size_of)->second;
     if (largest.size() > 2) generalize(largest);
   }
   Row* wider = find_row(rows, keys);

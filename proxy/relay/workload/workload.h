@@ -20,7 +20,7 @@
 namespace quorate::relay {
 
 /// What a command needs from its pool, as a set of bits. Proxies send these numbers to each other.
-using Needs = uint16_t;
+using Needs = uint32_t;
 namespace need {
 inline constexpr Needs kNoCompression = 1 << 0;
 inline constexpr Needs kNoEncryption = 1 << 1;
@@ -40,7 +40,10 @@ inline constexpr Needs kDatabase = 1 << 13;    ///< the "key" is the number of S
 /// For these two, the "key" is the start of a script's SHA1, and `others` has its keys.
 inline constexpr Needs kUnknownScript = 1 << 14;
 inline constexpr Needs kKnownScript = 1 << 15;
+/// The script loops over its KEYS, so a later call may have more than the one that was seen.
+inline constexpr Needs kVariadic = 1 << 16;
 
+inline constexpr Needs kGuessed = kComputed | kVariadic;
 inline constexpr Needs kNoPolicy = kNoCompression | kNoEncryption | kNoLeases;
 inline constexpr Needs kNotOfKeys = kListing | kDatabase | kUnknownScript | kKnownScript;
 }  // namespace need

@@ -53,10 +53,48 @@ class Advise(AdviceTest):
 
     def test_a_script_is_unknown_until_a_proxy_has_seen_its_text(self):
         proxy, _ = self.redis_pool(1)
-        self.send(proxy, [("EVALSHA", hashlib.sha1(RENEW.encode()).hexdigest(), 1, "lock:1")])
+        plain, computing = (f"return redis.call('GET', KEYS[1]{more})" for more in ("", " .. ':n'"))
+        by_name = lambda script, key: ("EVALSHA", hashlib.sha1(script.encode()).hexdigest(), 1, key)
+        self.send(proxy, [by_name(plain, "lock:1")])
         self.assertEqual(self.advice(proxy)["shards"]["works"], "unknown")
-        self.send(proxy, [("EVAL", RENEW, 1, "lock:1")])
+        self.send(proxy, [("EVAL", plain, 1, "lock:1")])
         self.assertEqual(self.advice(proxy)["shards"]["works"], "yes")
+        self.send(proxy, [("GET", "rate:1"), by_name(computing, "rate:1"), ("EVAL", computing, 1, "job:1")])
+        self.assertEqual(self.advice(proxy)["settings"]["sharded_prefixes"], [])
+
+    def test_a_script_that_may_get_further_keys_stays_on_the_default_shard(self):
+        for *call, commands in (
+            (RENEW, 1, "lock:1", ["EVAL"]),
+            ("local key = ARGV[1] return redis.call('GET', key)", 1, "lock:{1}", "lock:{2}", ["EVAL"]),
+            ("local key = ARGV[1] return redis.call('GET', key)", 1, "lock:{1}", "total", []),
+            ("return redis.call('GET', KEYS[1] .. string.match(ARGV[1], '.*:(.*)'))", 1, "lock:{1}", "x", []),
+        ):
+            proxy, _ = self.redis_pool(1)
+            self.send(proxy, [("GET", "cache:1"), ("GET", call[2]), ("EVAL", *call)])
+            advice = self.advice(proxy)
+            self.assertEqual((advice["shards"]["works"], advice["shards"]["commands"]), ("unknown", commands))
+            self.assertEqual(advice["settings"]["sharded_prefixes"], ["cache:"])
+
+    def test_the_keys_of_a_search_are_neither_sharded_nor_encrypted(self):
+        def settings(*commands):
+            lines = ["GET cache:1", "HSET doc:1 t word", "SET ts:7:name x", *commands]
+            quoted = (" ".join(f'"{word}"' for word in line.split()) for line in lines)
+            found = self.advice_on("".join(f"1700000000.000000 [0 127.0.0.1:1] {one}\n" for one in quoted))["settings"]
+            return [found.get(key, []) for key in ("sharded_prefixes", "encrypt_prefixes")]
+
+        for search in "FT.SEARCH books word", "FT.CREATE books ON HASH PREFIX 1 doc: SCHEMA t TEXT":
+            self.assertEqual(settings(search), [["cache:", "ts:"]] * 2)
+        self.assertEqual(settings("FT.CREATE books SCHEMA t TEXT"), [[], []])
+        self.assertEqual(settings("TS.ADD ts:7:value * 1 LABELS a b")[0], ["cache:", "doc:"])
+        self.assertEqual(settings("TS.ADD ts:7:value * 1")[0], [])  # all keys can be sharded
+
+    def test_the_lock_of_a_missed_key_is_no_fill(self):
+        for lock, works in ("page:70", "yes"), ("page:70:lock", "no"):
+            proxy, (server,) = self.redis_pool(1)
+            commands = [("GET", "page:70"), ("SET", lock, 1, "NX"), ("GET", "page:70"), ("DEL", lock)] * 20
+            self.send(proxy, commands)
+            for advice in self.advice(proxy), self.advice_on(self.trace_of(server, commands)):
+                self.assertEqual(advice["prefixes"][0]["leases"]["works"], works)
 
     def test_no_prefix_is_sharded_beside_a_script_that_may_use_any_key(self):
         for script, *words in (
@@ -77,7 +115,9 @@ class Advise(AdviceTest):
     def test_a_typo_ends_no_encryption(self):
         proxy, _ = self.redis_pool(1, encrypt_prefixes=["secret:"], encrypt_keys=POLICIES["encrypt_keys"])
         self.send(proxy, [("GET", "secret:1"), ("LLEN", "secret:1")])
-        self.assertEqual(tomllib.loads(self.advice(proxy)["toml"]), {"pool": {"p": {}}})
+        toml = self.advice(proxy)["toml"]
+        self.assertEqual(tomllib.loads(toml), {"pool": {"p": {"encrypt_prefixes": ["secret:"]}}})
+        self.assertIn("# LLEN on `secret:*` stays refused", toml)
 
     def test_one_command_among_many_keys_is_found(self):
         proxy, _ = self.redis_pool(1)
@@ -122,6 +162,7 @@ class Plans(AdviceTest):
         self.assertEqual(self.ok(member.cli("pool", "export")), before)
         self.assertNotIn("order:*", member.get("/api/v1/timeline")[1])
         self.assertIn(CONFLICT, self.ok(self.apply(member, "--dry-run", "--allow-refusals")))
+        self.assertIn("accept 'cross_shard EVAL order:'", self.apply(member, "--dry-run").stdout)
         self.assertIn(CONFLICT, self.ok(self.apply(member, "--dry-run", accept_refusals=["cross_shard"])))
         rollout = lambda prefix: self.ok(
             member.cli("pool", "rollout", "--prefix", prefix, "--compress", "read", "--dry-run")
@@ -138,6 +179,9 @@ class Plans(AdviceTest):
         done = member.cli("pool", "rule", "add", "result:", "--to-pool", "other", "--force", "--yes")
         self.assert_stops(done, "this would refuse MULTI on `result:*`")
         self.ok(member.cli("backend", "add", servers[2], "--dry-run"))
+        pairs = [("EVAL", RENEW, 2, f"cart:{n}", f"cart:{n + 1}") for n in range(2, 42)]
+        self.assertIn(None, self.send(member.proxy, [*pairs, *SHOP[:1] * 50]))
+        self.assert_stops(member.cli("backend", "add", servers[2], "--dry-run"), "would refuse EVAL on `cart:*`")
 
     def test_without_a_cluster_memcached_gets_its_exception(self):
         proxy, _ = self.memcached_pool(1)

@@ -21,7 +21,9 @@ class Refusals(AdviceTest):
         self.send(proxy, [("GET", "~q:lease:1"), ("MULTI",), ("SELECT", 1), ("EXEC",)])
         self.send(proxy, [("MULTI",), *(("SET", key, 1) for key in CACHED), ("EXEC",)])
         self.send(proxy, [("EVAL", "return redis.error_reply('too many keys for you')", 0)])
+        self.send(proxy, [("MULTI",), ("SETNX", "user:secret", 1), ("EXEC",)])
         expected = {
+            ("leases", "EXEC", "user:secret"): 1,
             ("cross_shard", "MULTI", "cache:*"): 1,
             ("cross_shard", "EVAL", "order:*"): 1,
             ("undeclared_key", "EVAL", "job:*"): 1,
@@ -38,6 +40,7 @@ class Refusals(AdviceTest):
         self.assertEqual(proxy.metric("quorate_refusals_total", reason="encryption"), 2)
         self.assertEqual(proxy.metric("quorate_commands_failed_total", kind="client_error"), 4)
         wait_until(lambda: len(proxy.events("command refused")) == len(expected), "one log line for each kind")
+        self.assertNotIn("user:secret", proxy.log())
         self.assertIsNone(self.incident(proxy))
 
     def test_the_third_is_an_incident_whose_keys_need_the_token(self):

@@ -85,8 +85,12 @@ void WorkloadMonitor::log_first_refusals(const std::string& pool, const relay::W
   std::set<std::string>& logged = logged_[pool];
   for (const CommandUse& one : refusals_in(news)) {
     const std::string reason(link::name_of(*one.refusal));
+    // The rest of a key may be a secret.
+    const auto prefixes = natural_prefixes(one.keys.view());
+    std::string keys(prefixes.empty() ? "" : prefixes.front());
+    if (one.has_keys()) keys += '*';
     std::string kind = reason + " " + one.command;
-    if (logged.size() < kMaxLoggedPrefixes) kind.append(" ").append(top_prefix(one.keys.view()));
+    if (logged.size() < kMaxLoggedPrefixes) kind.append(" ").append(keys);
     if (logged.size() >= kMaxLoggedKinds || !logged.insert(kind).second) continue;
     const bool warns = is_unexpected(one, accepted_in(pool));
     common::log_at(warns ? config::LogLevel::kWarn : config::LogLevel::kInfo, "command refused",
@@ -94,14 +98,13 @@ void WorkloadMonitor::log_first_refusals(const std::string& pool, const relay::W
                        {"pool", pool},
                        {"reason", reason},
                        {"command", command_text(one.command)},
-                       {"keys", one.keys.view().text()},
+                       {"keys", keys},
                        {"hint", warns ? remedy_for(*one.refusal) : "this refusal is expected"}});
   }
 }
 
 void WorkloadMonitor::share() {
   is_asking_ = false;
-  observer_bytes_ = 0;
   std::vector<std::string> gone;
   for (const auto& [name, pool] : sum().pools) {
     if (!has_pool(name)) gone.push_back(name);
@@ -128,15 +131,14 @@ void WorkloadMonitor::send(const std::vector<WorkloadGossip::Message>& messages)
 }
 
 void WorkloadMonitor::on_report(const member::StatsPeer& from, const WorkloadReport& report) {
-  // This thread also runs Raft. The next sum of an observer repairs what is dropped here.
-  constexpr size_t kMaxObserverBytes = 2 * limits::kMiB;
   const bool is_of_observer = from.role == member::StatsPeer::Role::kObserver;
-  if (is_of_observer) observer_bytes_ += report.workload.size();
-  if (membership_ == nullptr || (is_of_observer && observer_bytes_ > kMaxObserverBytes)) return;
-  const auto decoded = decode_workload(report.workload);
+  if (membership_ == nullptr) return;
+  if (is_of_observer && !gossip_.admits(from.link, report.workload.size())) return;
+  auto decoded = decode_workload(report.workload);
   if (!decoded) return;
-  for (const auto& [name, pool] : decoded->pools) {
+  for (auto& [name, pool] : decoded->pools) {
     if (!has_pool(name)) continue;
+    if (is_of_observer) pool.watched_ms = 0;  // it would never expire
     if (!report.is_sum) {
       add_news(name, pool, is_of_observer);
     } else if (gossip_.add_sum(name, pool, cluster_time_ms(facts_))) {
@@ -150,6 +152,8 @@ FleetWorkload WorkloadMonitor::with_gaps() const {
   known.now_ms = cluster_time_ms(facts_);
   if (settings_.cluster.grouped() && topology_.map().cluster_version < 4)
     known.gaps.emplace_back("the proxies of release 0.3.0");
+  if (gossip_.lacks_reports())
+    known.gaps.emplace_back("observers that have reported too much at once");
   for (const MissingProxy& proxy : fleet_.fleet().missing)
     known.gaps.push_back("proxy " + proxy.name);
   return known;

@@ -64,7 +64,6 @@ class WorkloadMonitor final : public Component, WorkloadMonitorDependencies {
   WorkloadGossip gossip_;
   std::map<std::string, RefusalHistory> refusals_;       ///< by pool
   std::map<std::string, std::set<std::string>> logged_;  ///< by pool
-  size_t observer_bytes_ = 0;                            ///< in this second
   base::Instant next_second_{};
   bool is_asking_ = false;
   StateFile file_;

@@ -119,15 +119,29 @@ TEST_CASE("the gossip counts each command once, repairs a lost message, and forg
   CHECK(sender.sum().of("p").kinds().empty());
 }
 
+TEST_CASE("an observer that floods its voter drops no small report of another, and is a gap") {
+  WorkloadGossip voter;
+  CHECK(voter.admits(1, 2'000'000));
+  CHECK_FALSE(voter.lacks_reports());
+  CHECK_FALSE(voter.admits(1, 2'000'000));
+  CHECK(voter.admits(2, 1000));
+  for (uint32_t second = 0; second < WorkloadGossip::kSecondsBetweenSums; ++second) {
+    CHECK(voter.lacks_reports());
+    voter.on_second({}, 0);
+  }
+  CHECK_FALSE(voter.lacks_reports());
+  CHECK(voter.admits(1, 2'000'000));
+}
+
 TEST_CASE("refusals repeat from the third on, until twice their distance has passed") {
   const auto refusal = workload_with({"eval", 0, link::RefusalReason::kCrossShard}, "lock:1");
-  for (const uint64_t gap_ms : {10'000U, 600'000U}) {
+  for (const uint64_t gap_ms : {10'000U, 600'000U, 86'400'000U}) {
     RefusalHistory history;
     for (uint64_t i = 1; i <= 3; ++i) {
       history.add(refusal, {}, i * gap_ms);
       CHECK(history.repeated({}, i * gap_ms).size() == i / 3);
     }
-    const uint64_t end_ms = 3 * gap_ms + std::max<uint64_t>(2 * gap_ms, 30'000);
+    const uint64_t end_ms = 3 * gap_ms + std::clamp<uint64_t>(2 * gap_ms, 30'000, 7'200'000);
     CHECK(history.repeated({}, end_ms).size() == 1);
     CHECK(history.repeated({}, end_ms + 1).empty());
     CHECK(history.repeated(std::array{std::string("cross_shard * lock:")}, end_ms).empty());
