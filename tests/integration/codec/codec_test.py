@@ -138,17 +138,13 @@ class CodecTest(ShardsTest):
                     self.assertTrue(
                         ours == theirs, f"{[str(word)[:20] for word in words]}: {ours[:200]} != {theirs[:200]}"
                     )
-        self.assertEqual(clients[0].ask("MSET", "s:{0}0", SECRET, "z:{0}0", document(4096)), b"OK")
+        # The keys are new, because a server that lags may still hold an earlier value of the others.
+        self.assertEqual(clients[0].ask("MSET", "s:{0}new", SECRET, "z:{0}new", document(4096)), b"OK")
         direct = [self.client(server.address) for server in servers]
-        stored = wait_until(
-            lambda: [
-                value for one in direct if (value := one.ask("GET", "s:{0}0")) and decrypt(b"s:{0}0", value) == SECRET
-            ],
-            "the ciphertext",
-        )
-        self.assertEqual(len(stored[0]), len(SECRET) + 49)
+        for stored in wait_until(lambda: list(filter(None, (one.ask("GET", "s:{0}new") for one in direct))), "a copy"):
+            self.assertEqual((decrypt(b"s:{0}new", stored), len(stored)), (SECRET, len(SECRET) + 49))
         wait_until(
-            lambda: any(0 < len(one.ask("DUMP", "z:{0}0") or b"") < 4096 / 3 for one in direct), "a compressed value"
+            lambda: any(0 < len(one.ask("DUMP", "z:{0}new") or b"") < 4096 / 3 for one in direct), "a compressed value"
         )
 
 
