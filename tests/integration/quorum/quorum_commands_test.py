@@ -275,7 +275,7 @@ class OnOneKey(QuorumTest):
         for server in servers:
             with Resp(server.address) as direct:
                 self.assertEqual(direct.ask("EXISTS", "other"), 0)
-                self.assertEqual(direct.ask("TYPE", "~q:f:1"), b"hash")
+                harness.wait_until(lambda: direct.ask("TYPE", "~q:f:1") == b"hash", "the last server's admission")
 
     @slow
     def test_whatever_a_script_returns_is_told_as_a_server_tells_it(self):
@@ -367,9 +367,10 @@ class OnOneKey(QuorumTest):
         with Resp(members[0].proxy.address()) as client:
             for i in range(50):
                 client.ask("SET", f"k{i}", "x")
+            whole = 2 * client.ask("DBSIZE")  # each key has its meta
             for server in servers:  # the last server may have been admitted only now
                 with Resp(server.address) as direct:
-                    harness.wait_until(lambda direct=direct: direct.ask("DBSIZE") > 100, "copies")
+                    harness.wait_until(lambda direct=direct: direct.ask("DBSIZE") >= whole, "copies")
             told = client.ask("INFO", "keyspace").split(b"db0:keys=")[1].split(b",")[0]
             self.assertAlmostEqual(int(told), client.ask("DBSIZE"), delta=5)  # writes are in flight
 

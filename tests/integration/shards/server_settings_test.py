@@ -102,6 +102,7 @@ class Lines(SettingsTest):
         servers = self.servers("quorum", [*renamed(("FLUSHDB", ""), ("FLUSHALL", "")), "--appendonly", "yes"])
         member = self.configure("quorum", servers).start()
         self.through(member, "SET", "k", "v")
+        self.wait_until_healthy(member, "quorum", servers)
         ask(servers[0], "EVAL", "for i = 1, 30000 do redis.call('SET', 'stale' .. i, i) end", 0)
         servers[0].kill()
         servers[0].start()
