@@ -173,6 +173,9 @@ bool Meter::count_refusal(Session& session, uint32_t slot, link::RefusalReason r
       (reason == link::RefusalReason::kCrossShard || reason == link::RefusalReason::kCrossPool)) {
     command = "multi";  // as in the plans
   }
+  // A refused probe ends its transaction, and that loses the other commands.
+  if (transaction != nullptr && transaction->open && link::is_capability_probe(command, ""))
+    command = "multi";
   if (command.ends_with("subscribe") && !text.arguments.empty()) text.key = text.arguments.front();
   // The remedy is a setting of the pool that has the key.
   PoolRuntime& pool = text.key && reason != link::RefusalReason::kCrossPool

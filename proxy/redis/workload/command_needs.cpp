@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "backends/link/refusals.h"
 #include "backends/redis/modules/module_commands.h"
 #include "backends/redis/quorum/latched_script.h"
 #include "backends/redis/quorum/quorum_command.h"
@@ -278,24 +279,27 @@ class CallRows {
 void add_command_without_keys(const ObservedCall& call, relay::Workload& workload) {
   using enum wire::RedisCommand;
   const wire::RedisCommand id = call.spec.id;
-  const auto add = [&](uint32_t weight, relay::Needs needs, KeyPatternView keys) {
-    CallRows(call, workload, workload.begin_call(weight)).add(needs, keys);
+  const auto add = [&](relay::Needs needs, KeyPatternView keys) {
+    CallRows(call, workload, workload.begin_call(0)).add(needs, keys);
   };
   if (id == kKeys || id == kScan)
-    add(0, need::kListing, pattern_under(before_wildcard(key_pattern_of(id, call.arguments))));
+    add(need::kListing, pattern_under(before_wildcard(key_pattern_of(id, call.arguments))));
   if (id == kSelect && call.arguments[1].size() <= 4 &&
       base::parse_integer<uint16_t>(call.arguments[1])) {
-    add(0, need::kDatabase, {call.arguments[1], relay::Suffix::kNone});
+    add(need::kDatabase, {call.arguments[1], relay::Suffix::kNone});
   }
   if (id == kScriptLoad && call.script != nullptr && call.script->uses_only_keys)
-    add(0, need::kKnownScript, {call.script->name, relay::Suffix::kNone});
-  if (wire::administers(call.spec)) return;
+    add(need::kKnownScript, {call.script->name, relay::Suffix::kNone});
+  if (wire::administers(call.spec) && !call.is_queued) return;
   relay::Needs needs = quorum_serves(call) ? 0 : need::kNoQuorum;
   if (call.is_queued && needs_all_backends(call.spec, call.arguments)) needs |= need::kOneBackend;
   if (id == kWait || call.spec.name == "waitaof") needs |= need::kOwnPool;
   if (call.is_queued && id != kMulti && id != kExec && id != kDiscard)
     CallRows(call, workload, workload.begin_call(0)).add_keyless_to_transaction();
-  if (needs != 0) add(1, needs, {});
+  if (needs == 0) return;
+  // Plans ignore a probe, but not the transaction that its refusal ends.
+  const bool is_queued_probe = call.is_queued && link::is_capability_probe(call.spec.name, "");
+  workload.add(workload.begin_call(), {is_queued_probe ? "multi" : call.spec.name, needs}, {});
 }
 
 }  // namespace

@@ -58,6 +58,19 @@ class Refusals(AdviceTest):
         for path in "/api/v1/status", "/api/v1/timeline", "/readyz?verbose", "/metrics":
             self.assertNotIn("order:", proxy.get(path)[1])
 
+    def test_a_probe_that_ends_a_transaction_is_predicted_and_is_an_incident(self):
+        transaction = [("MULTI",), ("SET", "job:1", 1), ("LATENCY", "LATEST"), ("EXEC",)]
+        proxy, (server,) = self.redis_pool(1)
+        self.send(proxy, [("GET", "job:1"), ("INFO",), transaction[2]])
+        self.assertEqual([self.advice(proxy)[one]["works"] for one in ("shards", "quorum")], ["yes", "yes"])
+        self.send(proxy, transaction)
+        self.assertEqual(self.advice(proxy)["shards"]["commands"], ["MULTI"])
+        trace = self.trace_of(server, [("MULTI",), ("SET", "job:1", 1), ("INFO",), ("EXEC",)])
+        self.assertEqual(self.advice_on(trace)["quorum"]["commands"], ["MULTI"])
+        proxy, _ = self.redis_pool(2)
+        self.send(proxy, transaction * 3)
+        self.assertEqual(wait_until(lambda: self.incident(proxy), "the incident")["why"], "MULTI (cross_shard)")
+
     def test_memcached_has_them_in_all_protocols(self):
         proxy, _ = self.memcached_pool(1, **ENCRYPTED)
         binary = struct.pack("!BBHBxxxI12x20x", 0x80, 6, 8, 20, 28) + b"secret:3"
