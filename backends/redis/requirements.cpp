@@ -133,13 +133,14 @@ TaskRequirements requirements_of(ServerTask task) {
               {"HELLO", "CLIENT LIST", "CLIENT KILL id 0", "ZADD ~q:fence no-score 0",
                "ZSCORE ~q:fence 0"}};
     case ServerTask::kFunctions:
-      return {"the migration of functions", {"FUNCTION LIST", "FUNCTION LOAD no-code"}};
+      return {"the migration of functions", {"FUNCTION LIST", "FUNCTION LOAD no-code", "MULTI"}};
     case ServerTask::kRewrite:
       return {"`pool reencrypt`",
               {"INFO server", "SCAN 0", "GETRANGE ~q:0 0 0", "STRLEN ~q:0", "WATCH ~q:0", "MULTI"}};
     case ServerTask::kRewriteHashes:
       return {"`pool reencrypt`",
-              {"HSCAN ~q:0 0", "HGET ~q:0 0", "HSET ~q:0 f v no-value", "EVAL return 0"}};
+              {"HSCAN ~q:0 0", "HGET ~q:0 0", "HSET ~q:0 f v no-value", "EVAL return 0",
+               "COMMAND INFO hpexpiretime"}};
     case ServerTask::kSave: return {"a save", {"BGSAVE no-option"}};
     case ServerTask::kSaveLog: return {"a save", {"BGREWRITEAOF"}};
     case ServerTask::kSwitchover:
@@ -148,6 +149,7 @@ TaskRequirements requirements_of(ServerTask task) {
   }
   return {"a migration",
           {"HELLO",
+           "PING",
            "INFO server",
            "CLIENT LIST",
            "CLIENT KILL id 0",
@@ -334,11 +336,13 @@ Pipeline task_trial_commands(ServerTask task, const CommandNames& names, bool is
   return commands;
 }
 
-std::optional<std::string> read_task_trial(ServerTask task, std::span<const std::string> replies) {
+std::optional<std::string> read_task_trial(ServerTask task, std::span<const std::string> replies,
+                                           bool refuses_exec) {
   const TaskRequirements requirements = requirements_of(task);
   std::string refused;
   std::string error;  // the first
   bool may_have_other_name = false;
+  if (refuses_exec && std::ranges::count(requirements.commands, "MULTI") != 0) refused = "EXEC";
   for (size_t i = 0; i < replies.size(); ++i) {
     if (!is_refused(replies[i])) continue;
     const bool is_about_key = error_in(replies[i]).find("key") != std::string::npos;
@@ -352,8 +356,8 @@ std::optional<std::string> read_task_trial(ServerTask task, std::span<const std:
     may_have_other_name |= is_unknown(replies[i]) && may_be_renamed(name.substr(0, name.find(' ')));
   }
   if (refused.empty()) return std::nullopt;
-  return "refuses " + refused + ", which " + std::string(requirements.user) + " needs (" + error +
-         "). Allow that at the server" +
+  return "refuses " + refused + ", which " + std::string(requirements.user) + " needs" +
+         (error.empty() ? "" : " (" + error + ")") + ". Allow that at the server" +
          (may_have_other_name ? "; if a command has another name, give that in rename_commands"
                               : "");
 }

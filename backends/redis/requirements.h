@@ -56,7 +56,9 @@ enum class ServerTask : uint8_t {
 /// Returns the commands that try a task. Unless a MULTI has them queued, they run and change no
 /// data; the connection is then of no use after kMigration.
 Pipeline task_trial_commands(ServerTask task, const CommandNames& names, bool is_queued);
-/// Returns what the server refuses, with the remedy. REQUIRES: each command has its reply.
-std::optional<std::string> read_task_trial(ServerTask task, std::span<const std::string> replies);
+/// Returns what the server refuses, with the remedy. A task with MULTI also needs EXEC, which the
+/// caller has tried. REQUIRES: each command has its reply.
+std::optional<std::string> read_task_trial(ServerTask task, std::span<const std::string> replies,
+                                           bool refuses_exec);
 
 }  // namespace quorate::redis

@@ -49,10 +49,14 @@ void try_rights_for_hashes(Keyspace& pool, const std::vector<std::string>& prefi
 void try_rights(keys::Server& pool, const std::vector<std::string>& prefixes) {
   const auto attempt = [&pool](const Words& command) {
     const wire::RespTree reply = pool.ask(command);
-    if (reply.is_error("NOPERM")) pool.refuse(reply.text, command.front());
+    // A denied EXEC has NOPERM behind EXECABORT.
+    if (reply.is_error() && reply.text.find("NOPERM") != std::string::npos)
+      pool.refuse(reply.text, command.front());
   };
   attempt({"INFO", "server"});
   attempt({"SCAN", "0", "COUNT", "1"});
+  attempt({"MULTI"});
+  attempt({"EXEC"});
   for (const std::string& prefix : prefixes) {
     const std::string key = prefix + kTrialKey;
     for (const Words& command : std::vector<Words>{{"GETRANGE", key, "0", "0"},

@@ -68,8 +68,9 @@ class Types(Plans, QuorumTest):
         self.start(server := self.redis())
         ask(server, "HSET user:1 f v", "RPUSH user:jobs 1")
         self.wants(**ENCRYPTED, encrypt_except=["user:jobs"])
-        allow_all_but(server, "-hscan")
-        self.stops("refuses HSCAN")
+        for command in "hscan", "command":
+            allow_all_but(server, f"-{command}")
+            self.stops(f"refuses {command.upper()}")
         allow_all_but(server)
         self.applied(self.a)
         with Resp(self.a.proxy.address()) as client:
@@ -256,7 +257,7 @@ class Commands(Plans):
         self.start(server := self.shard_server(*SNAPSHOTS))
         self.fill(self.a.proxy)
         self.wants(**ENCRYPTED | {"encrypt_prefixes": ["key:"]}, lease_prefixes=["l:"], near_cache_prefixes=["n:"])
-        for command in "client|kill", "zadd", "watch", "multi", "scan", "bgsave", "time", "client|tracking":
+        for command in "client|kill", "zadd", "watch", "multi", "exec", "scan", "bgsave", "time", "client|tracking":
             allow_all_but(server, f"-{command}")
             self.stops(f"refuses {command.replace('|', ' ').upper()}")
         allow_all_but(server, "-multi -client|list")
@@ -312,6 +313,10 @@ class Commands(Plans):
         with Resp(old.address) as client:
             client.ask("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)")
         self.stops("FUNCTION LOAD", "backend", "add", new.address, "--no-save")
+        allow_all_but(new)
+        for command in "exec", "multi", "ping":
+            allow_all_but(old, f"-{command}")
+            self.stops(f"refuses {command.upper()}, which .*migration", "backend", "add", new.address)
 
     @slow
     def test_servers_whose_password_only_the_new_file_has_are_checked(self):
@@ -340,11 +345,13 @@ class Commands(Plans):
     @slow
     def test_a_rewrite_needs_its_login_and_its_rights(self):
         users = "user default off\nuser reader on >pw ~* +@all -set\nuser admin on >pw ~* +@all -eval"
+        users += "\nuser single on >pw ~* +@all -exec"
         self.start(server := self.redis(), users=users)
         self.wants(**ENCRYPTED)
         self.stops("reencrypt` would fail: .*NOAUTH.*--user")
         login = ("apply", "--password-file", self.write("password", "pw"), "--user")
         self.stops("SET: NOPERM", *login, "reader")
+        self.stops("EXEC: .*NOPERM", *login, "single")
         self.passes(*login, "admin")
         ask(server, "HSET user:1 f v")
         self.stops("NOPERM .*eval", *login, "admin")

@@ -77,6 +77,13 @@ class CheckedServer {
   const base::Instant end_;
 };
 
+/// No transaction can queue EXEC, so its trial is an empty one. NOPERM comes behind EXECABORT.
+bool is_exec_refused(CheckedServer& server) {
+  if (!server.ask({wire::own_spelling("MULTI")}).is_ok()) return false;
+  const wire::RespTree reply = server.ask({wire::own_spelling("EXEC")});
+  return reply.is_error("ERR unknown") || reply.text.find("NOPERM") != std::string::npos;
+}
+
 std::string glob_of_prefix(std::string_view prefix) {
   std::string glob;
   for (const char c : prefix) glob.append({'\\', c});
@@ -246,11 +253,13 @@ class NeedsChecker {
                                    "makes it save; quorate pool save --force ends that wait");
       }
     }
+    const bool refuses_exec = is_exec_refused(connection);
     // The end of the connection discards the transaction.
     const bool is_queued = connection.ask({wire::own_spelling("MULTI")}).is_ok();
     for (const redis::ServerTask task : tasks) {
       const auto replies = connection.ask_all(redis::task_trial_commands(task, names, is_queued));
-      if (auto why = redis::read_task_trial(task, replies)) server.refused_tasks[task] = *why;
+      if (auto why = redis::read_task_trial(task, replies, refuses_exec))
+        server.refused_tasks[task] = *why;
     }
     if (needs_.is_new && keeps_copies(consistency())) {
       if (!is_queued) return server.refuse("refuses MULTI");
