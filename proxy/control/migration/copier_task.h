@@ -58,7 +58,9 @@ struct CopierResult {
     kImpossible,  ///< no attempt will succeed unless an operator changes something
   };
   End end = End::kDone;
-  std::string text{};  ///< why the task is not done; after a round, what it has copied
+  /// Why the task is not done. After a round, what it has copied; after kCleanUp, a remark or
+  /// nothing.
+  std::string text{};
   std::map<size_t, std::string> run_ids{};  ///< kConnect, by node
   std::string client_data{};            ///< belongs to `text`; only the log of the runner gets it
   std::map<size_t, uint64_t> epochs{};  ///< kConnect, by node: what kWriteEpoch has left, or 0

@@ -390,7 +390,7 @@ cluster::Change MigrationAttempt::change_for(Proposal proposal, base::Instant no
     case Proposal::kCancel:
       return cluster::CancelMigration{pool_, id_, false, failure_.value_or("")};
     case Proposal::kEnd:
-      progress_.problem = remark_;
+      progress_.problem = remark_.substr(0, cluster::kMaxTextBytes);
       return cluster::EndMigration{pool_, epoch_, progress_};
   }
   return change;
@@ -419,6 +419,8 @@ void MigrationAttempt::on_result(const CopierResult& result, base::Instant now) 
     lagging_replica_ = result.end == kDone ? "" : result.text;
     if (deletes) progress_.problem = save_problem_;
   }
+  if (step == CopierStep::kCleanUp && result.end == kDone && !result.text.empty())
+    remark_.append(remark_.empty() ? "" : "; ").append(result.text);
   if (result.end == kDone) return;
   if (deletes) {
     progress_.problem = result.text;

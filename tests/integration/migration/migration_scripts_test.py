@@ -119,9 +119,10 @@ class OneOwner(MigrationTest, ApplyTest):
             self.client(a).ask("FUNCTION", "LOAD", LIBRARY)
             with Resp(first.address) as server:
                 server.ask("CONFIG", "SET", "maxmemory", maxmemory)
-            self.ok(a.cli("backend", "add", second.address, "--yes", *self.LONG_PAUSE))
+            added = a.cli("backend", "add", second.address, "--yes", *self.LONG_PAUSE)
             self.assertEqual([has_guard(first), has_guard(second)], guards)
-            self.assertEqual(len(a.proxy.events("a full server keeps its old guards")), maxmemory)
+            for told in self.ok(added) + added.stderr, self.ok(a.cli("pool", "migration")):
+                self.assertEqual(told.count(f"old guards, because {first.address} had no free memory"), maxmemory)
             a.end()
             a.lose_disk()
 

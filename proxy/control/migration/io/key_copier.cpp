@@ -15,8 +15,8 @@
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
-#include "proxy/common/log.h"
 #include "proxy/control/migration/copier_task.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::control {
 
@@ -434,7 +434,7 @@ void KeyCopier::renew_guards() {
   // On a server that has all keys, a guard would fail a function for nothing.
   const bool needs_guards = !site_.routes->uses_one_node() && site_.pool->limits.check_script_keys;
   const auto* placement = needs_guards ? &site_.routes->used_spec() : nullptr;
-  lacks_guards_ = false;
+  full_servers_.clear();
   for (auto& [index, node] : nodes_) {
     if (node.node().is_off_ring) continue;
     try {
@@ -446,17 +446,17 @@ void KeyCopier::renew_guards() {
       }
     } catch (const keys::Error& error) {
       if (std::string_view(error.what()).find(": OOM ") == std::string_view::npos) throw;
-      lacks_guards_ = true;
+      full_servers_.push_back(node.server().label);
     }
   }
 }
 
-void KeyCopier::clean_up() {
+std::string KeyCopier::clean_up() {
   delete_copies(true);
-  if (lacks_guards_) renew_guards();
-  if (!lacks_guards_) return;
-  common::log_warn("a full server keeps its old guards",
-                   {{"pool", site_.pool->name}, {"hint", "load the libraries of functions again"}});
+  if (!full_servers_.empty()) renew_guards();
+  if (full_servers_.empty()) return {};
+  return "the functions have their old guards, because " + listed(full_servers_) +
+         " had no free memory. Make room, and load the libraries again";
 }
 
 void KeyCopier::copy_uncounted_misses(size_t source) {

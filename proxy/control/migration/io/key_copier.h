@@ -48,8 +48,9 @@ class KeyCopier {
   void prepare_cutover();
   /// Leaves out a full server, which takes no library.
   void renew_guards();
-  /// Deletes the copies. Then it renews the guards that a full server has refused.
-  void clean_up();
+  /// Deletes the copies. Then it renews the guards that a full server has refused. Returns a remark
+  /// for the operator if that fails again, and else an empty text.
+  std::string clean_up();
 
   /// Takes the names that the feeds have received, so that the servers need not hold them. Also
   /// keeps the connections in use, because a server may close idle ones.
@@ -118,7 +119,7 @@ class KeyCopier {
   keys::KeyFacts largest_;  // of this round
   base::Instant paced_until_{};
   base::Instant next_ping_{};
-  bool lacks_guards_ = false;
+  std::vector<std::string> full_servers_;  // their addresses; they have refused new guards
 };
 
 }  // namespace quorate::control

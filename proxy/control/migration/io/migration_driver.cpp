@@ -155,7 +155,7 @@ class Copier {
       case CopierStep::kAwaitReplicas: return fence_->await_replicas(task, endpoint_of_replica);
       case CopierStep::kKillAtReplicas: fence_->kill_at_replicas(task.epoch); break;
       case CopierStep::kRenewGuards: keys_->renew_guards(); break;
-      case CopierStep::kCleanUp: keys_->clean_up(); break;
+      case CopierStep::kCleanUp: return {.text = keys_->clean_up()};
       case CopierStep::kConnect: ASSERT(false);
     }
     return {};
