@@ -216,7 +216,8 @@ class Applier {
     request.dry_run = false;
     request.fingerprint = step.fingerprint;
     request.no_migrate = step.hides_keys || request.no_migrate;
-    request.allow_refusals = true;  // see check_traffic()
+    request.is_predicted = true;  // see check_traffic()
+    request.allow_refusals = flags.allow_refusals;
     request.skips_check = flags.skips_check;
     request.keeps_orphans = flags.keeps_orphans;
     request.skips_saves =

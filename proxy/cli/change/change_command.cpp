@@ -478,6 +478,7 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
     body = control::parse_operator_request(answered.then.text).value_or(OperatorRequest{});
     body.skips_check = options.request.skips_check;
     body.allow_refusals = options.request.allow_refusals;
+    body.is_predicted = options.request.is_predicted;
     if (!options.wait || followed != kExitOk) {
       err << (!answered.moves_slots_of.empty() ? "when the slots have moved" : "afterwards")
           << ", run: quorate backend remove " << body.name << "\n";

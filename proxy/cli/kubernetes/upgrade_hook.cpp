@@ -106,7 +106,7 @@ int begin_encryption(const std::string& admin, const config::PoolSettings& file,
     if (!step) return kExitOk;
     ChangeOptions options{.admin = admin, .request = *step, .yes = true};
     options.request.pool = file.name;
-    options.request.allow_refusals = true;  // see refusal_for_plan()
+    options.request.is_predicted = true;  // see refusal_for_plan()
     std::istringstream no_input;
     if (const int code = run_change(options, no_input, err, err); code != kExitOk) {
       err << "quorate: a new prefix to encrypt needs two upgrades: first one with only the key in "

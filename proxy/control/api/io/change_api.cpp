@@ -97,9 +97,7 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
   if (!planned.ok()) return answer(409, invalid_json(planned.error()));
   const PoolLayouts before = layouts_in(topology_.map());
   const PoolLayouts after = layouts_in(map_after(planned.value(), topology_.map()));
-  // `quorate apply` has judged its whole plan.
-  const bool is_judged = request.allow_refusals && !request.fingerprint.empty();
-  if (is_judged || !may_refuse(before, after))
+  if (request.is_predicted || !may_refuse(before, after))
     return check_and_change(body, planned.value(), std::move(answer));
   workload_.fetch([=, this](const FleetWorkload& workload) {
     auto command = command_of(body);  // the map may have changed meanwhile
