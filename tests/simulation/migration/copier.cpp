@@ -32,6 +32,7 @@ void Copier::start(control::CopierTask task,
   on_result_ = std::move(on_result);
   result_ = {};
   deadline_ = site_.scheduler.now() + task_.timeout;
+  if (task_.step == CopierStep::kCleanUp) site_.on_cleanup();
   switch (task_.step) {
     case CopierStep::kConnect:
       epoch_ = task_.epoch;

@@ -1,5 +1,7 @@
 // The faults of a World. Each ends by itself.
 #include <algorithm>
+#include <optional>
+#include <utility>
 
 #include "tests/simulation/migration/world.h"
 
@@ -59,6 +61,13 @@ void World::strike() {
 }
 
 void World::strike_after_cutover() {
+  if (std::ranges::count(kinds_, Fault::kHideReplica) != 0 && scheduler_.one_in(2)) {
+    ++faults_;
+    group_without_replica_ = weak_group_;
+    scheduler_.after(scheduler_.latency(), [this] {
+      if (group_without_replica_) leader_.drop_replica(*group_without_replica_);
+    });
+  }
   if (std::ranges::count(kinds_, Fault::kPowerFailure) == 0 || scheduler_.one_in(2)) return;
   ++faults_;
   const Duration delay = scheduler_.some_time() / 4;
@@ -67,6 +76,14 @@ void World::strike_after_cutover() {
   scheduler_.after(delay, [this, end] {
     if (is_cleaning_) fail_power(end);
   });
+}
+
+void World::strike_at_cleanup() {
+  const std::optional<size_t> group = std::exchange(group_without_replica_, std::nullopt);
+  if (!group) return;
+  const Instant end = scheduler_.now() + scheduler_.some_time();
+  calm_from_ = std::max(calm_from_, end);
+  scheduler_.after({}, [this, group, end] { return_replica(*group, end); });
 }
 
 /// Returns the runner, if there is one.
@@ -143,11 +160,14 @@ void World::disturb_shard(Fault fault, size_t group, Instant end) {
 
 void World::hide_replica(size_t group, Instant end) {
   leader_.drop_replica(group);
-  scheduler_.at(std::min(end, scheduler_.now() + 2 * scheduler_.latency()), [this, group, end] {
-    some_voter().delay_maps(end);
-    leader_.repair_at_once(group);
-    lag(group, end);
-  });
+  scheduler_.at(std::min(end, scheduler_.now() + 2 * scheduler_.latency()),
+                [this, group, end] { return_replica(group, end); });
+}
+
+void World::return_replica(size_t group, Instant end) {
+  some_voter().delay_maps(end);
+  leader_.repair_at_once(group);
+  lag(group, end);
 }
 
 void World::lag(size_t group, Instant end) {

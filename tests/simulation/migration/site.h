@@ -59,6 +59,7 @@ class Site {
   Servers servers;
   Oracle oracle;
   std::function<void(const Version&)> on_commit;
+  std::function<void()> on_cleanup;  ///< a runner begins to delete the copies
 
  private:
   std::vector<Process*> replicas_in_sync();

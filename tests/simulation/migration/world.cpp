@@ -63,6 +63,7 @@ void World::set_up() {
   for (size_t i = 0; i < kProxies; ++i) proxies_.emplace_back(site_, i);
   voters_.front().leads = true;
   site_.on_commit = [this](const Version& version) { on_commit(version); };
+  site_.on_cleanup = [this] { strike_at_cleanup(); };
   scheduler_.on_step = [this] { on_step(); };
 }
 

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <deque>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -54,6 +55,8 @@ class World {
   void strike();
   /// The runner mostly waits then, so the faults at its steps would seldom meet that time.
   void strike_after_cutover();
+  /// The replica that has left at the cutover comes back with the copies that are to be deleted.
+  void strike_at_cleanup();
   Voter& some_voter();
   void disturb_voter(Fault fault, Instant end);
   void kill_server(Process& process, Instant end, Servers::Start start);
@@ -62,6 +65,7 @@ class World {
   void disturb_shard(Fault fault, size_t group, Instant end);
   /// A replica leaves. It comes back without the knowledge of the runner, and then lags.
   void hide_replica(size_t group, Instant end);
+  void return_replica(size_t group, Instant end);
   void lag(size_t group, Instant end);
   void interfere(Instant end);
 
@@ -80,6 +84,7 @@ class World {
   size_t faults_ = 0;
   size_t weak_group_ = 0;  // gets most faults, so that they meet
   bool is_cleaning_ = false;
+  std::optional<size_t> group_without_replica_;  // from the cutover to the cleanup
   Instant calm_from_{};
   Instant unpaused_at_{};  // the last time without a pause
 };
