@@ -49,7 +49,7 @@ void try_rights_for_hashes(Keyspace& pool, const std::vector<std::string>& prefi
 void try_rights(keys::Server& pool, const std::vector<std::string>& prefixes) {
   const auto attempt = [&pool](const Words& command) {
     const wire::RespTree reply = pool.ask(command);
-    // A denied EXEC has NOPERM behind EXECABORT.
+    // A denied EXEC gets an EXECABORT error that contains NOPERM.
     if (reply.is_error() && reply.text.find("NOPERM") != std::string::npos)
       pool.refuse(reply.text, command.front());
   };

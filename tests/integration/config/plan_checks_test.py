@@ -287,12 +287,14 @@ class Commands(Plans):
     def test_replication_needs_its_commands_at_the_primary_and_at_a_later_replica(self):
         primary, replica = self.shard_server(*SNAPSHOTS), self.shard_server(*SNAPSHOTS)
         self.start(primary)
-        allow_all_but(primary, "-replicaof")
-        self.stops("refuses REPLICAOF", "pool", "set", "--consistency", "all")
+        for command in "replicaof", "exec":
+            allow_all_but(primary, f"-{command}")
+            self.stops(f"refuses {command.upper()}", "pool", "set", "--consistency", "all")
         allow_all_but(primary)
-        allow_all_but(replica, "-config")
         self.wants(consistency="all", backends=[[primary.address, replica.address]])
-        self.stops(f"{replica.address} fails its check: refuses CONFIG")
+        for command in "config", "exec":
+            allow_all_but(replica, f"-{command}")
+            self.stops(f"{replica.address} fails its check: refuses {command.upper()}")
         allow_all_but(replica)
         self.applied(self.a)
         allow_all_but(replica, "-client|list")
@@ -341,6 +343,16 @@ class Commands(Plans):
         self.a.pools["q"] = {"protocol": "redis", "listen": listen, "consistency": "all", "backends": [shard]}
         self.a.write_config()
         self.stops("refuses CONFIG GET.* also fails at 1 other server")
+        denies, lacks, good = (
+            self.shard_server(),
+            self.shard_server("--rename-command", "EXEC", ""),
+            self.shard_server(),
+        )
+        allow_all_but(denies, "-exec")
+        for server in denies, lacks:
+            self.a.pools["q"]["backends"] = [[good.address, server.address]]
+            self.a.write_config()
+            self.stops(f"{server.address} refuses EXEC")
 
     @slow
     def test_a_rewrite_needs_its_login_and_its_rights(self):

@@ -77,7 +77,8 @@ class CheckedServer {
   const base::Instant end_;
 };
 
-/// No transaction can queue EXEC, so its trial is an empty one. NOPERM comes behind EXECABORT.
+/// EXEC cannot be queued, so an empty transaction tries it. A denial is an EXECABORT error that
+/// contains NOPERM.
 bool is_exec_refused(CheckedServer& server) {
   if (!server.ask({wire::own_spelling("MULTI")}).is_ok()) return false;
   const wire::RespTree reply = server.ask({wire::own_spelling("EXEC")});
@@ -262,6 +263,7 @@ class NeedsChecker {
         server.refused_tasks[task] = *why;
     }
     if (needs_.is_new && keeps_copies(consistency())) {
+      if (refuses_exec && !is_quorum(consistency())) return server.refuse("refuses EXEC");
       if (!is_queued) return server.refuse("refuses MULTI");
       const auto replies = connection.ask_all(redis::trial_commands(consistency(), names));
       server.refuse(redis::read_trial(consistency(), replies).refusal);
