@@ -227,7 +227,9 @@ class Plans(AdviceTest):
         wait_until(lambda: self.advice(member.proxy)["shards"]["works"] == "no", "the table of another voter")
         self.assert_stops(self.apply(member, backends=[one.address for one in servers]), CONFLICT)
         self.ok(self.apply(member, **tomllib.loads(self.ok(member.cli("advise", "--toml")))["pool"]["p"]))
-        self.assertNotIn("allow_refusals", str(member.proxy.events("admin request")))
+        requests = str(member.proxy.events("admin request"))
+        self.assertIn("predicted", requests)
+        self.assertNotIn("allow_refusals", requests)
         self.assertEqual([one for one in self.send(member.proxy, SHOP) if isinstance(one, Error)], [])
         for server in servers:
             with Resp(server.address) as client:
