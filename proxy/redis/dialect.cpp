@@ -26,8 +26,9 @@ RedisDialect::RedisDialect(Core& relay)
 [[gnu::always_inline]] inline bool RedisDialect::forward_at_once(Session& session,
                                                                  const wire::CommandSpec& spec,
                                                                  std::string_view raw) {
-  const uint8_t key = wire::lone_key_of(spec.id);
-  const wire::CommandForm form = wire::form_of(spec.id, request_.arguments);
+  const wire::RedisCommand id = spec.id;
+  const uint8_t key = wire::lone_key_of(id);
+  const wire::CommandForm form = wire::form_of(id, request_.arguments);
   // A key that begins with '~' may be a shard's own. An empty key is followed by its line end.
   if (key != 0 && form.is_known && *request_.arguments[key].data() != '~') [[likely]] {
     link::Backend& backend =
@@ -35,12 +36,12 @@ RedisDialect::RedisDialect(Core& relay)
     link::Link* link = backend.plain_link(session.flavor, session.id.place);
     if (link != nullptr && link->takes_commands() && link->redis.database == session.database)
         [[likely]] {
-      if (spec.id == wire::RedisCommand::kGet) {
+      if (id == wire::RedisCommand::kGet) [[likely]] {
         session.last_read_key = fingerprint_of_key(request_.arguments[1]);
-      } else if (!needs_nothing(spec.id, request_.arguments)) {
+      } else if (!needs_nothing(id, request_.arguments)) {
         shared_.workload.record_lone_key(session, spec, request_.arguments);
       }
-      session.last_command = static_cast<uint16_t>(spec.id);
+      session.last_command = static_cast<uint16_t>(id);
       if (link->redis.awaits_acks) [[unlikely]]
         before_command(relay_, *link, {session, spec, request_.arguments, raw});
       relay_.requests.forward(session, *link, raw.data(), raw.size(),
