@@ -43,6 +43,14 @@ uint64_t Info::keys() const {
   return sum;
 }
 
+std::optional<uint64_t> Info::room() const {
+  const uint64_t limit = number("maxmemory");
+  if (limit == 0) return std::nullopt;
+  // Clients go on writing, and a hash table that grows needs its new size at once.
+  const uint64_t usable = limit - limit / 20 + number("mem_not_counted_for_evict");
+  return usable - std::min(usable, number("used_memory"));
+}
+
 std::string_view info_attribute(std::string_view value, std::string_view name) {
   while (!value.empty()) {
     std::string_view attribute = base::cut_at(value, ',');

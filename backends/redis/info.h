@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -32,6 +33,8 @@ class Info {
   std::map<uint32_t, uint64_t> databases() const;
   /// Returns the number of keys in all databases.
   uint64_t keys() const;
+  /// Returns the bytes that the server can take within its maxmemory, or nullopt if it has none.
+  std::optional<uint64_t> room() const;
 
  private:
   Fields fields_;

@@ -34,6 +34,15 @@ std::string format_count(uint64_t count) {
   return text;
 }
 
+std::string format_bytes(uint64_t bytes) {
+  constexpr auto kUnits = std::to_array({"KiB", "MiB", "GiB", "TiB"});
+  if (bytes < 1024) return std::to_string(bytes) + " B";
+  auto value = static_cast<double>(bytes) / 1024;
+  size_t unit = 0;
+  for (; value >= 1024 && unit + 1 < kUnits.size(); ++unit) value /= 1024;
+  return with_places(value, 1) + " " + kUnits.at(unit);
+}
+
 std::string counted(uint64_t count, std::string_view noun) {
   return format_count(count).append(" ").append(noun).append(count == 1 ? "" : "s");
 }

@@ -13,6 +13,8 @@ namespace quorate::base {
 
 /// Returns "1,204,331".
 std::string format_count(uint64_t count);
+/// Returns "512 B" or "1.5 MiB".
+std::string format_bytes(uint64_t bytes);
 /// Returns "1 error" or "1,200 errors".
 std::string counted(uint64_t count, std::string_view noun);
 

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <map>
 #include <set>
@@ -39,15 +38,6 @@ struct KeysOfTag {
   std::string sharded;
   std::string other;
 };
-
-std::string bytes_text(uint64_t bytes) {
-  constexpr auto kUnits = std::to_array({"KiB", "MiB", "GiB", "TiB"});
-  if (bytes < 1024) return fmt::format("{} B", bytes);
-  auto value = static_cast<double>(bytes) / 1024;
-  size_t unit = 0;
-  for (; value >= 1024 && unit + 1 < kUnits.size(); ++unit) value /= 1024;
-  return fmt::format("{:.1f} {}", value, kUnits.at(unit));
-}
 
 /// Returns how many connections of other programs have last written a key.
 uint64_t direct_writers(keys::Keyspace& server) {
@@ -164,10 +154,11 @@ class Surveyor {
   void tell_keys() {
     Amount all;
     for (const auto& [target, amount] : arriving_) all.add(amount);
-    std::string line = fmt::format("migrates {} with {}", text_of(all.keys), bytes_text(all.bytes));
+    std::string line =
+        fmt::format("migrates {} with {}", text_of(all.keys), base::format_bytes(all.bytes));
     if (largest_.exists) {
       line += fmt::format("; the largest{} is {} with {}", is_estimate_ ? " of a sample" : "",
-                          keys::named_key(largest_.key), bytes_text(largest_.bytes));
+                          keys::named_key(largest_.key), base::format_bytes(largest_.bytes));
     }
     survey_.lines.push_back(std::move(line));
     if (largest_.bytes > site_.max_key_bytes()) {
@@ -211,12 +202,13 @@ class Surveyor {
     if (!node.node().gets_copies) return;
     const Amount amount = arriving_[index];
     const std::optional<uint64_t> room = node.room();
-    survey_.lines.push_back(fmt::format("{} receives {} with {}, and has {}", label,
-                                        text_of(amount.keys), bytes_text(amount.bytes),
-                                        room ? "room for " + bytes_text(*room) : "no maxmemory"));
+    survey_.lines.push_back(
+        fmt::format("{} receives {} with {}, and has {}", label, text_of(amount.keys),
+                    base::format_bytes(amount.bytes),
+                    room ? "room for " + base::format_bytes(*room) : "no maxmemory"));
     if (room && amount.bytes > *room) {
       refuse(fmt::format("{} would receive {}, and has room for {}", label,
-                         bytes_text(amount.bytes), bytes_text(*room)));
+                         base::format_bytes(amount.bytes), base::format_bytes(*room)));
     }
     if (returning_[index] == 0) return;
     const std::string orphans =

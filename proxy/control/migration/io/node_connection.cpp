@@ -151,13 +151,7 @@ uint64_t NodeConnection::written_epoch() {
 }
 
 std::optional<uint64_t> NodeConnection::room() {
-  const std::string text = keyspace_.info("memory");
-  const redis::Info info(text);
-  const uint64_t limit = info.number("maxmemory");
-  if (limit == 0) return std::nullopt;
-  // Clients go on writing, and a hash table that grows needs its new size at once.
-  const uint64_t usable = limit - limit / 20 + info.number("mem_not_counted_for_evict");
-  return usable - std::min(usable, info.number("used_memory"));
+  return redis::Info(keyspace_.info("memory")).room();
 }
 
 }  // namespace quorate::control
