@@ -25,6 +25,11 @@ constexpr auto kRefusalWords = [] {
       {kUndeclaredKey, "access a non local key"},
       {kUndeclaredKey, "denied in a pool of several backends"},
       {kUndeclaredKey, "quorate needs COMMAND GETKEYS"},
+      // Lua's own errors for the globals that a guard hides.
+      {kUndeclaredKey, "'_G' (a nil value)"},
+      {kUndeclaredKey, "'loadstring' (a nil value)"},
+      {kUndeclaredKey, "etfenv' (a nil value)"},
+      {kUndeclaredKey, "call local 'load' (a nil value)"},
 
       {kCrossPool, "live in the same pool"},
       {kCrossPool, "so their pool is unknown"},

@@ -118,6 +118,26 @@ std::optional<uint32_t> leading_keys_of(const LuaToken& token) {
   return static_cast<uint32_t>(count);
 }
 
+/// See kHiddenGlobals in placement_guard.cpp.
+bool names_hidden_global(const LuaToken& token) {
+  constexpr std::string_view kNames[] = {"_G", "load", "loadstring", "getfenv", "setfenv"};
+  return std::ranges::any_of(kNames, [&token](std::string_view name) { return token.is(name); });
+}
+
+/// Scripts also give the name `load` to their own fields, variables and functions.
+bool uses_hidden_global(std::span<const LuaToken> tokens) {
+  bool calls_load = false;
+  bool defines_load = false;
+  for (size_t i = 0; i + 1 < tokens.size(); ++i) {
+    const LuaToken before = i == 0 ? LuaToken() : tokens[i - 1];
+    if (!names_hidden_global(tokens[i]) || before.is(".") || before.is(":")) continue;
+    if (!tokens[i].is("load")) return true;
+    calls_load = calls_load || tokens[i + 1].is("(");
+    defines_load = defines_load || before.is("function") || !tokens[i + 1].is("(");
+  }
+  return calls_load && !defines_load;
+}
+
 /// Follows the elements of KEYS through a script. Variables of one name count as one variable.
 class KeyFlow {
  public:
@@ -137,7 +157,7 @@ class KeyFlow {
       if (given_keys_.contains(name) || given_others_.contains(name)) return false;
     }
     for (size_t i = 0; i < tokens_.size(); ++i) {
-      if (is_any(i, {"_G", "load", "loadstring", "getfenv", "setfenv"})) return false;
+      if (names_hidden_global(at(i))) return false;
       if (at(i).is(keys_) && !only_reads_keys(i)) return false;
       if (is_any(i, {"redis", "server"}) && !is_known_call(i)) return false;
     }
@@ -332,6 +352,7 @@ ScriptAnalysis analyze_script(std::string_view script) {
       return token.kind == LuaToken::Kind::kString && wire::has_word(names, 0, token.text);
     });
   };
+  analysis.uses_hidden_global = uses_hidden_global(tokens);
   analysis.names_all_keys = spells({"dbsize", "randomkey", "flushdb", "flushall"});
   analysis.lists_keys = spells({"keys", "scan"});
   analysis.may_delete_members =

@@ -21,6 +21,8 @@ struct ScriptAnalysis {
   bool lists_keys = false;       ///< it spells KEYS or SCAN
   bool loops_over_keys = false;  ///< it takes any number of KEYS
   bool has_bare_star = false;    ///< one of its strings begins a pattern with '*'
+  /// It uses `_G`, `loadstring` or the like, and so fails behind a guard.
+  bool uses_hidden_global = false;
   /// It reads the members of a collection and deletes, and joins no strings. So members may be
   /// keys.
   bool may_delete_members = false;

@@ -21,8 +21,8 @@ struct KeyStart {
 struct FirstKey {
   uint64_t call = 0;  ///< see Workload::begin_call(); 0 before the first key
   uint64_t hash = 0;
-  uint64_t tag_hash = 0;     ///< of the part that the ring hashes
-  bool has_keyless = false;  ///< a queued command has no key
+  uint64_t tag_hash = 0;  ///< of the part that the ring hashes
+  uint32_t needs = 0;     ///< the relay::Needs of the queued commands that show no key
   KeyStart start{};
 };
 

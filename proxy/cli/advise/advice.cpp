@@ -293,7 +293,9 @@ class Advisor {
           uses_, [bit](auto& use) { return !use.has_keys() && use.needs_any(bit); });
     };
     if (needs(relay::need::kOneBackend)) {
-      advice.toml += "# Keep one shard: a command needs all keys on one server.\n";
+      advice.toml += needs(relay::need::kNoGuard)
+                         ? "# Keep one shard: a script uses _G, loadstring or the like.\n"
+                         : "# Keep one shard: a command needs all keys on one server.\n";
       return;
     }
     // A search of a module may cover any hash.

@@ -81,10 +81,12 @@ std::string_view why_in_conflict(const CommandUse& use) {
   if (use.lacks_script && use.needs_any(need::kComputed))
     return "no proxy has seen the text of the script";
   if (use.needs_any(need::kVariadic)) return "its script takes any number of keys";
+  if (use.needs_any(need::kNoGuard)) return "its script uses _G, loadstring or the like";
   switch (*use.refusal) {
     case RefusalReason::kCrossShard:
       if (use.has_keys() && use.command.starts_with("ft.")) return "a search sees only one shard";
       if (!use.has_keys()) return "it needs all keys on one server";
+      if (use.needs_any(need::kDefaultShard)) return "one of its commands needs the default shard";
       return use.needs_any(need::kOneShard) ? "its keys have no common hash tag"
                                             : "its hash tag would not keep its keys together";
     case RefusalReason::kUndeclaredKey:
@@ -216,11 +218,13 @@ bool ConflictFinder::is_mixed(const CommandUse& use, Property property) const {
 }
 
 bool ConflictFinder::crosses_shards(const CommandUse& use, const PoolLayout& layout) const {
-  if (!layout.has_shards() || !use.needs_any(need::kOneShard | need::kHashTag | need::kOneBackend))
-    return false;
+  if (!layout.has_shards()) return false;
   const ring::PlacementSpec& placement = layout.spec.placement;
-  if (!use.has_keys()) return use.needs_any(need::kOneBackend) || placement.shards_all_keys();
   const auto is_spread = [&](std::string_view key) { return placement.is_sharded(key); };
+  if (use.needs_any(need::kDefaultShard))
+    return !placement.shards_all_keys() && std::ranges::any_of(examples_of(use.keys), is_spread);
+  if (!use.needs_any(need::kOneShard | need::kHashTag | need::kOneBackend)) return false;
+  if (!use.has_keys()) return use.needs_any(need::kOneBackend) || placement.shards_all_keys();
   const bool keeps_tags = placement.hash_tag == before_.spec.placement.hash_tag &&
                           placement.distribution != ring::Distribution::kRandom;
   return use.needs_any(need::kOneShard) || !keeps_tags

@@ -32,6 +32,9 @@ namespace {
 constexpr size_t kScriptNameStart = 12;
 constexpr size_t kMaxChannels = 16;
 constexpr relay::Needs kNeedsOfScriptKey = need::kNoPolicy | need::kNoQuorum;
+/// A second shard, a prefix rule and a quorum pool each give such a script a guard.
+constexpr relay::Needs kNeedsOfHiddenGlobal =
+    need::kNoGuard | need::kUndeclared | need::kOneBackend | need::kOwnPool | need::kNoQuorum;
 
 std::string_view before_wildcard(std::string_view glob) {
   return glob.substr(0, glob.find_first_of("*?[\\"));
@@ -107,19 +110,22 @@ class CallRows {
     if (joins_transaction()) add_to_transaction(first, *call_.transaction);
   }
 
-  /// A command without a key is for the client's own pool, and a transaction is in one pool.
-  void add_keyless_to_transaction() {
+  /// A transaction runs in one place. So the needs of a command without a key pass to its keys.
+  void add_keyless_to_transaction(relay::Needs needs) {
     session::FirstKey& first = *call_.transaction;
-    first.has_keyless = true;
+    first.needs |= needs;
     if (first.call != 0)
-      workload_.add(first.call, {"multi", need::kOwnPool}, pattern_of(first.start.view()));
+      workload_.add(first.call, {"multi", first.needs}, pattern_of(first.start.view()));
   }
 
   void add_queued_script_without_keys() {
     const bool is_routed = call_.script == nullptr || !call_.script->uses_only_keys;
-    if (const auto key = is_routed ? routing_key() : std::nullopt)
-      add_to_transaction(*key, *call_.transaction);
-    add_keyless_to_transaction();
+    const auto key = is_routed ? routing_key() : std::nullopt;
+    if (key) add_to_transaction(*key, *call_.transaction);
+    // With a default shard, only ARGV[1] routes a script. Nothing routes a function.
+    const bool follows_key =
+        key && has_trait(call_.spec.id, wire::CommandTrait::kRunsScript) && routing_key(1);
+    add_keyless_to_transaction(need::kOwnPool | (follows_key ? 0 : need::kDefaultShard));
   }
 
   void add_sort_patterns(const wire::CommandSpec& spec, Arguments sort) {
@@ -196,7 +202,7 @@ class CallRows {
   }
   Arguments script_arguments() const { return call_.arguments.subspan(3 + own_keys().size()); }
   /// Returns the key that chooses the backend; see ScriptKeyFilter::implied_key().
-  std::optional<std::string_view> routing_key() const {
+  std::optional<std::string_view> routing_key(size_t max_arguments = SIZE_MAX) const {
     if (!own_keys().empty()) return own_keys().front();
     thread_local std::string spelled;
     for (size_t i = 0; call_.script != nullptr && i < call_.script->keys.size(); ++i) {
@@ -204,7 +210,8 @@ class CallRows {
       if (key.is_pattern || !key.spell({}, script_arguments(), spelled)) continue;
       if (key.is_whole || has_tag(spelled)) return spelled;
     }
-    for (const std::string_view word : script_arguments()) {
+    const Arguments words = script_arguments();
+    for (const std::string_view word : words.first(std::min(words.size(), max_arguments))) {
       if (!looks_like_json(word) && has_tag(word)) return word;
     }
     return std::nullopt;
@@ -225,9 +232,9 @@ class CallRows {
   void add_to_transaction(std::string_view key, session::FirstKey& first) {
     const auto hash = [](auto bytes) { return ring::hash_of(ring::HashKind::kXxh3, bytes); };
     if (first.call == 0) {
-      first = {number_, hash(key), hash(hashed(key)), first.has_keyless};
+      first = {number_, hash(key), hash(hashed(key)), first.needs};
       first.start.assign(key);
-      if (first.has_keyless) add_keyless_to_transaction();
+      if (first.needs != 0) add_keyless_to_transaction(first.needs);
     }
     if (hash(key) == first.hash) return;
     const bool is_tied = hash(hashed(key)) == first.tag_hash;
@@ -295,7 +302,7 @@ void add_command_without_keys(const ObservedCall& call, relay::Workload& workloa
   if (call.is_queued && needs_all_backends(call.spec, call.arguments)) needs |= need::kOneBackend;
   if (id == kWait || call.spec.name == "waitaof") needs |= need::kOwnPool;
   if (call.is_queued && id != kMulti && id != kExec && id != kDiscard)
-    CallRows(call, workload, workload.begin_call(0)).add_keyless_to_transaction();
+    CallRows(call, workload, workload.begin_call(0)).add_keyless_to_transaction(need::kOwnPool);
   if (needs == 0) return;
   // Plans ignore a probe, but not the transaction that its refusal ends.
   const bool is_queued_probe = call.is_queued && link::is_capability_probe(call.spec.name, "");
@@ -313,6 +320,7 @@ ScriptFacts::ScriptFacts(std::string_view text)
   names_all_keys = analysis.names_all_keys;
   lists_keys = analysis.lists_keys;
   loops_over_keys = analysis.loops_over_keys;
+  uses_hidden_global = analysis.uses_hidden_global;
   may_use_any_key = analysis.may_delete_members || (lists_keys && analysis.has_bare_star);
   key_prefixes.assign(analysis.key_prefixes.begin(), analysis.key_prefixes.end());
   if (!publishes) return;
@@ -351,8 +359,9 @@ void add_command(const ObservedCall& call, relay::Workload& workload) {
   if (call.spec.id == wire::RedisCommand::kUnknown) {
     CallRows(call, workload, workload.begin_call(0)).add_searched_keys();
     if (uses_unnamed_keys(&call.spec, call.arguments)) {
-      return CallRows(call, workload, workload.begin_call())
-          .add(need::kOneShard | need::kNoQuorum, {});
+      CallRows rows(call, workload, workload.begin_call());
+      if (call.is_queued) rows.add_keyless_to_transaction(need::kDefaultShard);
+      return rows.add(need::kOneShard | need::kNoQuorum, {});
     }
   }
   const wire::KeyWalk keys(call.spec, call.arguments);
@@ -362,6 +371,7 @@ void add_command(const ObservedCall& call, relay::Workload& workload) {
   if (!has_keys && !hides_keys && !is_script) return add_command_without_keys(call, workload);
   CallRows rows(call, workload, workload.begin_call());
   if (hides_keys) {
+    if (call.is_queued) rows.add_keyless_to_transaction(need::kDefaultShard);
     return rows.add(kNeedsOfScriptKey | need::kOneShard | need::kComputed,
                     pattern_of(call.arguments[1]));
   }
@@ -374,6 +384,8 @@ void add_command(const ObservedCall& call, relay::Workload& workload) {
   if (!has_keys && call.is_queued) rows.add_queued_script_without_keys();
   if (is_script && call.script != nullptr && call.script->loops_over_keys)
     rows.add_variadic_script();
+  if (is_script && call.script != nullptr && call.script->uses_hidden_global)
+    rows.add(kNeedsOfHiddenGlobal, {});
   if (is_script && !call.has_script_trace) rows.add_script();
 }
 

@@ -22,6 +22,7 @@ struct ScriptFacts {
   bool names_all_keys = false;
   bool lists_keys = false;
   bool loops_over_keys = false;
+  bool uses_hidden_global = false;
   bool may_use_any_key = false;
   bool publishes = false;
   std::vector<size_t> channels;  ///< the indexes of KEYS that are channels, from 1

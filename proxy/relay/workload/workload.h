@@ -42,6 +42,10 @@ inline constexpr Needs kUnknownScript = 1 << 14;
 inline constexpr Needs kKnownScript = 1 << 15;
 /// The script loops over its KEYS, so a later call may have more than the one that was seen.
 inline constexpr Needs kVariadic = 1 << 16;
+/// The key's transaction has a command for which needs_default_shard() may be true.
+inline constexpr Needs kDefaultShard = 1 << 17;
+/// The script uses a global that each guard hides, such as `_G`.
+inline constexpr Needs kNoGuard = 1 << 18;
 
 inline constexpr Needs kGuessed = kComputed | kVariadic;
 inline constexpr Needs kNoPolicy = kNoCompression | kNoEncryption | kNoLeases;

@@ -75,6 +75,20 @@ class Advise(AdviceTest):
             self.assertEqual((advice["shards"]["works"], advice["shards"]["commands"]), ("unknown", commands))
             self.assertEqual(advice["settings"]["sharded_prefixes"], ["cache:"])
 
+    def test_a_transaction_with_a_command_for_the_default_shard_is_not_sharded(self):
+        scripts = "EVAL return 0", "FCALL f 0", "FCALL f 0 job:{1}"
+        for line in *scripts, "FT.SEARCH books word", "JSON.GET doc:1":
+            for queued in (line, "SET job:{1} 1"), ("SET job:{1} 1", line):
+                lines = ["GET cache:1", "GET job:1", "RENAME order:1 order:2", "MULTI", *queued, "EXEC"]
+                quoted = (" ".join(f'"{word}"' for word in one.split()) for one in lines)
+                advice = self.advice_on("".join(f"1700000000.000000 [0 127.0.0.1:1] {one}\n" for one in quoted))
+                self.assertEqual(advice["settings"]["sharded_prefixes"], ["cache:"], queued)
+        proxy, _ = self.redis_pool(1)
+        self.send(proxy, [("MULTI",), ("SET", "job:1", 1), ("EVAL", "return 1", 0), ("EXEC",)])
+        advice = self.advice(proxy)
+        self.assertEqual(advice["shards"]["works"], "yes")  # without a list, there is no default shard
+        self.assertIn("needs the default shard", str(advice["prefixes"][0]["shards"]))
+
     def test_the_keys_of_a_search_are_neither_sharded_nor_encrypted(self):
         def settings(*commands):
             lines = ["GET cache:1", "HSET doc:1 t word", "SET ts:7:name x", *commands]

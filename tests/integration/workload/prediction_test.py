@@ -60,6 +60,7 @@ EVAL "local key = 'k:' .. ARGV[1] return redis.call('GET', key)" 1 S x
 EVAL "redis.call('DEL', KEYS[1]) redis.call('PUBLISH', KEYS[2], 1)" 2 S T
 EVAL "return redis.call('KEYS', 'k:*')" 1 A
 EVAL "for i = 1, #ARGV do redis.call('DEL', ARGV[i]) end" 1 S A
+EVAL "return loadstring('return 1')()" 1 A
 MULTI; EVAL "return 1" 1 A; EXEC
 TTL A; EVAL "return 1" 0
 """.strip().splitlines()

@@ -71,6 +71,22 @@ class Refusals(AdviceTest):
         self.send(proxy, transaction * 3)
         self.assertEqual(wait_until(lambda: self.incident(proxy), "the incident")["why"], "MULTI (cross_shard)")
 
+    def test_a_script_that_needs_a_hidden_global_is_predicted_and_is_an_incident(self):
+        scripts = (
+            "return _G.redis.call('INCR', KEYS[1])",
+            "local function f() return loadstring('return 1')() end return f()",
+        )
+        for script in scripts:
+            proxy, (server,) = self.redis_pool(1)
+            call = [("EVAL", script, 1, "job:1")]
+            self.assertEqual(self.send(proxy, call), [1])
+            for advice in self.advice(proxy), self.advice_on(self.trace_of(server, call)):
+                self.assertIn("uses _G, loadstring or the like", str(advice["shards"]))
+                self.assertIn("# Keep one shard", advice["toml"])
+            proxy, _ = self.redis_pool(2, sharded_prefixes=["cache:"])
+            self.send(proxy, call * 3)
+            self.assertEqual(wait_until(lambda: self.incident(proxy), "the incident")["why"], "EVAL (undeclared_key)")
+
     def test_memcached_has_them_in_all_protocols(self):
         proxy, _ = self.memcached_pool(1, **ENCRYPTED)
         binary = struct.pack("!BBHBxxxI12x20x", 0x80, 6, 8, 20, 28) + b"secret:3"

@@ -69,6 +69,14 @@ TEST_CASE("a function's first parameter has declared keys if only the server cal
   }
 }
 
+TEST_CASE("a script's own load is no hidden global") {
+  for (const char* script : {"return _G.x", "return load(f)()", "getfenv(1)", "f(loadstring)"})
+    CHECK_MESSAGE(analyze_script(script).uses_hidden_global, script);
+  for (const char* script : {"return t.load()", "t:load()", "local function load() end load()",
+                             "local load = f return load()", "return {load = 1}", "f('_G')"})
+    CHECK_MESSAGE(!analyze_script(script).uses_hidden_global, script);
+}
+
 TEST_CASE("every piece of a script can be analyzed") {
   const std::string_view script =
       "for a,b in pairs(KEYS) do (x).y,z=KEYS[1],[=[]=] redis.call('del',b,'\\'') --[[ function";
