@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "backends/codec/value_codec.h"
 #include "consensus/base/format.h"
 
 namespace quorate::control {
@@ -109,6 +110,43 @@ bool LayoutChange::spreads_keys() const {
          std::ranges::any_of(after.spec.placement.sharded_prefixes, was_kept);
 }
 
+bool LayoutChange::encrypts(std::string_view key) const {
+  const cluster::KeyPolicy was = before.spec.policies.of(key);
+  const cluster::KeyPolicy is = after.spec.policies.of(key);
+  return (is.encrypt && !was.encrypt) || (rewrites && is.encrypts() && !was.is_strict());
+}
+
+bool LayoutChange::decompresses(std::string_view key) const {
+  return rewrites && before.spec.policies.of(key).compress &&
+         !after.spec.policies.of(key).compresses();
+}
+
+uint64_t LayoutChange::growth_of_string(std::string_view key, uint64_t size,
+                                        std::string_view start) const {
+  constexpr uint64_t kOverhead = 64;  // codec::kMaxOverhead, as an allocator rounds it
+  const uint64_t plain = decompresses(key) ? codec::decompression_work(start) : 0;
+  return plain - std::min(plain, size) +
+         (encrypts(key) && !codec::key_id_of(start) ? kOverhead : 0);
+}
+
+uint64_t LayoutChange::growth_of_hash(std::string_view key, uint64_t fields) const {
+  constexpr uint64_t kOverhead = 128;  // a longer value also ends the compact encoding of its hash
+  return encrypts(key) ? std::min<uint64_t>(fields, UINT32_MAX) * kOverhead : 0;
+}
+
+std::optional<std::string> LayoutChange::refusal_for_size(const std::string& key, uint64_t size,
+                                                          std::string_view start,
+                                                          const link::PoolLimits& bounds) const {
+  const uint64_t max =
+      std::min(bounds.max_value, bounds.max_hooked_reply() - limits::kReplyFraming);
+  if (!encrypts(key) || codec::key_id_of(start) || size + codec::kMaxOverhead <= max)
+    return std::nullopt;
+  return fmt::format(
+      "the key {} with {} bytes, and an encrypted value may have at most {}. Name it in "
+      "encrypt_except, or see max_value, max_split and max_client_output",
+      quoted_name(key), size, max - std::min(max, codec::kMaxOverhead));
+}
+
 std::optional<std::string> LayoutChange::refusal_for_key(const std::string& key,
                                                          std::string_view type) const {
   if (type == "string" || type == "none") return std::nullopt;
@@ -123,8 +161,7 @@ std::optional<std::string> LayoutChange::refusal_for_key(const std::string& key,
   if (is.lease_prefix_number(key) != 0 && was.lease_prefix_number(key) == 0)
     return refusal("lease", "strings");
   if (type == "hash" && after.can_encrypt_hashes) return std::nullopt;
-  const cluster::KeyPolicy policy = is.of(key);
-  if ((policy.encrypt && !was.of(key).encrypt) || (rewrites && policy.encrypts()))
+  if (encrypts(key) || (rewrites && is.of(key).encrypts()))
     return refusal("encrypt", after.can_encrypt_hashes ? "strings and hashes" : "strings");
   return std::nullopt;
 }

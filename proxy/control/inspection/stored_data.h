@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "backends/link/pool_limits.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/cluster/cluster_map.h"
 
@@ -58,7 +59,19 @@ struct LayoutChange {
   /// Returns true if keys that one server has now may get several servers.
   bool spreads_keys() const;
 
+  /// Returns true if the key may be plain now, and is encrypted later.
+  bool encrypts(std::string_view key) const;
+  bool decompresses(std::string_view key) const;
+  /// Estimates the further bytes that a server needs for a string. `start` has at least the first
+  /// kStartOfValue bytes of its stored value.
+  uint64_t growth_of_string(std::string_view key, uint64_t size, std::string_view start) const;
+  /// The same for a hash whose values are all plain.
+  uint64_t growth_of_hash(std::string_view key, uint64_t fields) const;
+
   std::optional<std::string> refusal_for_key(const std::string& key, std::string_view type) const;
+  std::optional<std::string> refusal_for_size(const std::string& key, uint64_t size,
+                                              std::string_view start,
+                                              const link::PoolLimits& bounds) const;
   std::optional<std::string> refusal_for_index(const SearchIndex& index) const;
   /// Returns true if an index could not use this hash any more.
   bool takes_from_index(std::string_view hash) const;
@@ -66,6 +79,9 @@ struct LayoutChange {
   std::optional<std::string> refusal_for_document(const SearchIndex& index,
                                                   const std::string& hash) const;
 };
+
+/// These bytes hold the codec's header, and that of a zstd frame.
+inline constexpr size_t kStartOfValue = 32;
 
 /// Ends the warning of a scan that has run out of time.
 inline constexpr const char* kScanIsIncomplete = ", so the types of the others are unknown";

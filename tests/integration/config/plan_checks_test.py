@@ -2,6 +2,7 @@
 
 import base64
 import os
+import re
 
 import harness
 from config.applying import KEYS, ApplyTest
@@ -47,6 +48,69 @@ class Plans(ApplyTest):
 
     def passes(self, *words):
         self.ok(self.a.cli(*(words or ["apply"]), "--dry-run"))
+
+
+class Sizes(Plans):
+    @staticmethod
+    def leave_room(server, room):
+        """Sets maxmemory, of which a plan keeps a twentieth free."""
+        used = int(re.search(rb"used_memory:(\d+)", ask(server, "INFO memory"))[1])
+        ask(server, f"CONFIG SET maxmemory {(used + room) * 20 // 19}")
+
+    @slow
+    def test_encrypted_values_need_room(self):
+        self.start(server := self.redis("--maxmemory-policy", "allkeys-lru"))
+        self.wants(**ENCRYPTED)
+        for command in "SET user:{} v", "HSET user:all {} v":
+            ask(server, "FLUSHALL", "CONFIG SET maxmemory 0", *(command.format(n) for n in range(20_000)))
+            self.leave_room(server, 500_000)
+            self.stops(f"{server.address} has room for .*, and its values may grow by .* MiB")
+        self.leave_room(server, 4_000_000)
+        self.applied(self.a)
+        self.assertEqual(ask(server, "HLEN user:all"), 20_000)
+        self.assertIn(b"evicted_keys:0", ask(server, "INFO stats"))
+
+    @slow
+    def test_a_cache_that_evicts_already_gets_a_warning(self):
+        self.start(server := self.redis("--maxmemory-policy", "allkeys-lru"))
+        self.leave_room(server, 1_000_000)
+        ask(server, *(f"SET user:{n} {'v' * 100}" for n in range(20_000)))
+        self.wants(**ENCRYPTED)
+        done = self.a.cli("apply", "--dry-run")
+        self.assertIn("so it may evict more keys", self.ok(done) + done.stderr)
+        ask(server, "CONFIG SET maxmemory-policy noeviction")
+        self.stops("Raise its maxmemory")
+
+    @slow
+    def test_decompressed_values_need_room(self):
+        self.start(server := self.redis(), compress_prefixes=["page:"], compress_hashes=True)
+        with Resp(self.a.proxy.address()) as client:
+            client.ask_all([("HSET", "page:all", "f", "v"), *(("SET", f"page:{n}", "v" * 10**6) for n in range(8))])
+        self.wants(compress_prefixes=[])
+        self.leave_room(server, 4_000_000)
+        self.stops("its values may grow by 7.6 MiB")
+        self.leave_room(server, 20_000_000)
+        done = self.a.cli("apply", "--dry-run")
+        self.assertIn("its rewritten hashes may need more", self.ok(done) + done.stderr)
+
+    @slow
+    def test_a_value_may_be_too_large_to_encrypt(self):
+        self.start(server := self.redis(), max_value="1000B")
+        self.wants(**ENCRYPTED)
+        ask(server, "SETRANGE user:1 951 v")
+        self.stops('"user:1" with 952 bytes, and an encrypted value may have at most 951')
+        ask(server, "DEL user:1", "SETRANGE user:1 950 v")
+        self.applied(self.a)
+
+    @slow
+    def test_a_rollout_that_has_begun_is_checked_for_the_plain_values(self):
+        self.start(server := self.redis(), max_value="1000B", encrypt="write", **ENCRYPTED)
+        with Resp(self.a.proxy.address()) as client:
+            self.assertEqual(client.ask("SET", "user:2", "v" * 951), b"OK")
+        self.wants(encrypt="strict")
+        self.passes()
+        ask(server, "SETRANGE user:1 951 v")
+        self.stops('"user:1" with 952 bytes')
 
 
 class Types(Plans, QuorumTest):
@@ -334,6 +398,22 @@ class Commands(Plans):
         self.stops("has room for 0 B")
         ask(new, "AUTH secret", "CONFIG SET maxmemory 0")
         self.applied(self.a)
+
+    @slow
+    def test_a_new_server_must_send_the_keyspace_events_of_the_pool(self):
+        self.start(old := self.shard_server("--notify-keyspace-events", "Ex"))
+        new = self.shard_server()
+        plans = {"backends": [old.address, new.address]}, {
+            "consistency": "all",
+            "backends": [[old.address, new.address]],
+        }
+        for keys in plans:
+            self.wants(**keys)
+            self.stops(f'{new.address} has notify-keyspace-events "", and {old.address} has "xE"')
+        self.stops("Subscribers would miss events", "backend", "add", new.address)
+        for flags in "Ex", "AKE":
+            ask(new, f"CONFIG SET notify-keyspace-events {flags}")
+            self.passes()
 
     @slow
     def test_the_servers_of_a_new_pool_are_checked(self):

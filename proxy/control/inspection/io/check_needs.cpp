@@ -25,6 +25,8 @@ constexpr base::Duration kTimeForAllServers = std::chrono::seconds(10);
 constexpr base::Duration kTimeForAnswer = std::chrono::seconds(2);
 constexpr size_t kMaxIndexBytes = 4 * limits::kMiB;  // of all definitions at one server
 constexpr size_t kMaxUnknownLines = 10;
+constexpr uint64_t kKeysOfPage = 1000;
+constexpr const char* kEventsSetting = "notify-keyspace-events";
 
 /// A connection whose failures are thrown as keys::TransientError. Unlike keys::Server, it returns
 /// each error reply, because a replica answers a trial with READONLY.
@@ -85,6 +87,14 @@ bool is_exec_refused(CheckedServer& server) {
   return reply.is_error("ERR unknown") || reply.text.find("NOPERM") != std::string::npos;
 }
 
+/// Both are values of kEventsSetting, in which "A" stands for most classes of events.
+bool has_events(std::string_view flags, std::string_view wanted) {
+  const auto has = [](std::string_view all, char flag) { return all.find(flag) != all.npos; };
+  return std::ranges::all_of(wanted, [&](char flag) {
+    return has(flags, flag) || (has(flags, 'A') && has("g$lshzxetd", flag));
+  });
+}
+
 std::string glob_of_prefix(std::string_view prefix) {
   std::string glob;
   for (const char c : prefix) glob.append({'\\', c});
@@ -123,8 +133,12 @@ class NeedsChecker {
 
   NeedsVerdict run() {
     const bool is_redis = pool_.protocol == config::Protocol::kRedis;
+    compares_events_ =
+        is_redis && !is_quorum(consistency()) && scope_ != CheckScope::kStepOfApply &&
+        std::ranges::any_of(needs_.servers, [](const auto& one) { return one.second.is_new; });
     for (const auto& [address, one] : needs_.servers) {
       if (!one.tasks.empty() || needs_.is_new || (is_redis && looks_at_data_ && one.has_keys) ||
+          (compares_events_ && (one.is_new || one.has_keys)) ||
           (one.gets_lists && new_lists_ != cluster::KeyPolicies{})) {
         servers_.push_back({address, one});
       }
@@ -139,6 +153,8 @@ class NeedsChecker {
     for (Server& server : servers_) {
       judge_indexes(server);
       judge_commands(server);
+      judge_events(server);
+      judge_room(server);
       if (!server.refusal.empty())
         verdict_.refusals.push_back(server.address + " " + server.refusal);
     }
@@ -161,7 +177,24 @@ class NeedsChecker {
     std::vector<SearchIndex> indexes{};
     std::optional<std::string> lost_document{};  ///< see LayoutChange::takes_from_index()
     bool is_scanned = false;
+    std::optional<std::string> events{};  ///< the value of kEventsSetting
+    std::optional<uint64_t> room{};       ///< see Info::room()
+    bool is_full_cache = false;           ///< it has evicted keys, and may evict any key
+    uint64_t growth = 0;                  ///< of its values, in bytes
+    uint64_t largest_growth = 0;          ///< of one key
+    bool has_encoded_hashes = false;      ///< whose growth is unknown
+    bool refuses_sizes = false;
 
+    void grow(uint64_t bytes) {
+      growth += bytes;
+      largest_growth = std::max(largest_growth, bytes);
+    }
+    /// Returns 0 for an error, such as that of a key whose type has just changed.
+    uint64_t size_in(std::string_view text) {
+      const wire::RespTree reply = wire::tree_of(text);
+      if (reply.is_error() && !reply.is_error("WRONGTYPE")) refuses_sizes = true;
+      return static_cast<uint64_t>(std::max<int64_t>(reply.integer, 0));
+    }
     void refuse(std::string why) {
       if (refusal.empty()) refusal = std::move(why);
     }
@@ -233,6 +266,10 @@ class NeedsChecker {
     const redis::CommandNames names{pool_.rename_commands};
     CheckedServer connection = connect(server);
     read_info(server, connection.ask({wire::own_spelling("INFO")}));
+    if (compares_events_) {
+      const wire::RespTree reply = connection.ask({names("CONFIG"), "GET", kEventsSetting});
+      if (const wire::RespTree* value = reply.find(kEventsSetting)) server.events = value->text;
+    }
     std::set<redis::ServerTask> tasks = server.needs.tasks;
     if (tasks.contains(redis::ServerTask::kMigration)) tasks.insert(redis::ServerTask::kFunctions);
     if (tasks.contains(redis::ServerTask::kRewrite))
@@ -284,6 +321,9 @@ class NeedsChecker {
     }
     const redis::Info info(reply.text);
     server.has_log = info.number("aof_enabled") != 0;
+    server.room = info.room();
+    server.is_full_cache =
+        info.number("evicted_keys") != 0 && info["maxmemory_policy"].starts_with("allkeys");
     has_functions_ = has_functions_ || info.number("number_of_libraries") != 0;
     server.modules.emplace();
     for (const std::string_view one : info.modules())
@@ -309,6 +349,22 @@ class NeedsChecker {
                            : is_save && server.needs.may_skip_save ? "; or give --no-save"
                                                                    : ""));
     }
+  }
+
+  /// A server that sends fewer keyspace events leaves their subscribers without an error.
+  void judge_events(Server& server) const {
+    if (!server.needs.is_new || !server.events) return;
+    const Server* model = nullptr;
+    for (const Server& other : servers_) {
+      if (other.needs.is_new || !other.events) continue;
+      if (has_events(*server.events, *other.events)) return;
+      model = &other;
+    }
+    if (model == nullptr) return;
+    server.refuse(fmt::format(
+        "has {} \"{}\", and {} has \"{}\". Subscribers would miss events: give it the same",
+        kEventsSetting, redis::sanitized(*server.events), model->address,
+        redis::sanitized(*model->events)));
   }
 
   // ---- Data.
@@ -362,7 +418,10 @@ class NeedsChecker {
     const base::Instant began = common::monotonic_now();
     const base::Instant deadline = began + (scans_end_ - began) / waiting;
     CheckedServer connection = connect(server);
+    // Otherwise the question for a size counts as a use of the key. Redis 7.0 refuses this.
+    connection.ask({wire::own_spelling("CLIENT"), "NO-TOUCH", "ON"});
     uint64_t seen = 0;
+    uint64_t visited = 0;  // also the keys that do not match
     for (const auto& [database, size] : server.sizes) {
       if (database != 0)
         require_for_scan(server, "SELECT", connection.ask({"SELECT", std::to_string(database)}));
@@ -370,13 +429,25 @@ class NeedsChecker {
       do {
         seen += scan_page(server, connection, glob_of_prefix(*start), cursor);
         if (!server.refusal.empty()) return;
+        visited += kKeysOfPage;
         if (cursor != "0" && common::monotonic_now() > deadline) {
+          extrapolate_growth(server, visited);
           throw keys::Error("the time for the scan was over after " + base::counted(seen, "key") +
                             kScanIsIncomplete);
         }
       } while (cursor != "0");
     }
     server.is_scanned = true;
+  }
+
+  /// The largest key counts only once, because it may be the only one of its size.
+  static void extrapolate_growth(Server& server, uint64_t visited) {
+    double keys = 0;
+    for (const auto& [database, size] : server.sizes) keys += static_cast<double>(size);
+    const double factor = std::max(keys / static_cast<double>(visited), 1.0);
+    const double others = static_cast<double>(server.growth - server.largest_growth) * factor;
+    constexpr auto kMax = static_cast<double>(redis::kMaxInfoNumber);
+    server.growth = server.largest_growth + static_cast<uint64_t>(std::min(others, kMax));
   }
 
   /// Throws if the reply is an error.
@@ -393,8 +464,8 @@ class NeedsChecker {
   /// Returns the number of keys.
   size_t scan_page(Server& server, CheckedServer& connection, const std::string& glob,
                    std::string& cursor) {
-    const wire::RespTree page =
-        connection.ask({wire::own_spelling("SCAN"), cursor, "MATCH", glob, "COUNT", "1000"});
+    const wire::RespTree page = connection.ask(
+        {wire::own_spelling("SCAN"), cursor, "MATCH", glob, "COUNT", std::to_string(kKeysOfPage)});
     require_for_scan(server, "SCAN", page);
     if (page.elements.size() != 2) throw keys::Error(redis::describe_error("SCAN", page.summary()));
     cursor = page.elements[0].text;
@@ -402,18 +473,75 @@ class NeedsChecker {
     redis::Pipeline questions;
     for (const wire::RespTree& name : names) questions.add({"TYPE", name.text});
     const std::vector<std::string> replies = connection.ask_all(questions);
+    std::vector<std::string> strings;
+    std::vector<std::string> hashes;
     for (size_t i = 0; i < names.size() && server.refusal.empty(); ++i) {
       const wire::RespTree type = wire::tree_of(replies[i]);
       // The pool's clients cannot use a key to which the proxy has no right.
       if (type.is_error("NOPERM") && type.text.find("key") != std::string::npos) continue;
       require_for_scan(server, "TYPE", type);
-      judge_key(server, names[i].text, type.text);
+      const std::string& key = names[i].text;
+      if (keys::is_reserved(key) || pool_of_prefix(change_.after.spec, key) != pool_.name) continue;
+      judge_key(server, key, type.text);
+      if (!change_.encrypts(key) && !(server.room && change_.decompresses(key))) continue;
+      if (type.text == "string") strings.push_back(key);
+      if (type.text == "hash" && server.room) hashes.push_back(key);
     }
+    measure_strings(server, connection, strings);
+    measure_hashes(server, connection, hashes);
     return names.size();
   }
 
+  void measure_strings(Server& server, CheckedServer& connection,
+                       const std::vector<std::string>& strings) const {
+    redis::Pipeline questions;
+    for (const std::string& key : strings) {
+      questions.add({"STRLEN", key});
+      questions.add({"GETRANGE", key, "0", std::to_string(kStartOfValue - 1)});
+    }
+    const std::vector<std::string> replies = connection.ask_all(questions);
+    auto reply = replies.begin();
+    for (const std::string& key : strings) {
+      const uint64_t size = server.size_in(*reply++);
+      const std::string start = wire::tree_of(*reply++).text;
+      server.refuse_data(change_.refusal_for_size(key, size, start, pool_.limits));
+      server.grow(change_.growth_of_string(key, size, start));
+    }
+  }
+
+  void measure_hashes(Server& server, CheckedServer& connection,
+                      const std::vector<std::string>& hashes) const {
+    redis::Pipeline questions;
+    for (const std::string& key : hashes) questions.add({"HLEN", key});
+    const std::vector<std::string> replies = connection.ask_all(questions);
+    for (size_t i = 0; i < hashes.size(); ++i) {
+      const std::string& key = hashes[i];
+      if (!change_.before.spec.policies.of(key).encrypts())
+        server.grow(change_.growth_of_hash(key, server.size_in(replies[i])));
+      if (change_.before.encodes_hash(key)) server.has_encoded_hashes = true;
+    }
+  }
+
+  /// A full cache never has room, and a migration changes who needs it. Both get only a warning.
+  void judge_room(Server& server) {
+    const auto warn = [&](const std::string& what) {
+      verdict_.unknown.push_back(server.address + " " + what);
+    };
+    if (server.refuses_sizes) warn("refuses STRLEN or HLEN, so the sizes of values are unknown");
+    if (!server.room) return;
+    const std::string room = "has room for " + base::format_bytes(*server.room);
+    if (server.growth <= *server.room) {
+      if (server.has_encoded_hashes) warn(room + ", and its rewritten hashes may need more");
+      return;
+    }
+    const std::string lack =
+        room + ", and its values may grow by " + base::format_bytes(server.growth);
+    if (server.is_full_cache) return warn(lack + ", so it may evict more keys");
+    if (!needs_.migrations.empty()) return warn(lack + ". The migration must make room for that");
+    server.refuse(lack + ". Raise its maxmemory");
+  }
+
   void judge_key(Server& server, const std::string& key, const std::string& type) {
-    if (keys::is_reserved(key) || pool_of_prefix(change_.after.spec, key) != pool_.name) return;
     server.refuse_data(change_.refusal_for_key(key, type));
     if (type == "hash" && (change_.before.encodes_hash(key) || change_.after.encodes_hash(key)))
       has_listed_hashes_ = true;
@@ -470,6 +598,7 @@ class NeedsChecker {
   base::Instant scans_end_{};
   cluster::KeyPolicies new_lists_;
   bool looks_at_data_ = false;
+  bool compares_events_ = false;
   bool has_functions_ = false;
   bool has_listed_hashes_ = false;
   std::vector<Server> servers_;

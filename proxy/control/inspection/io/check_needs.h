@@ -1,6 +1,6 @@
 // Looks whether the servers have what a plan needs: it tries their commands, lists their
-// search indexes, and scans the types of their keys. It changes nothing, and keeps one page of
-// keys.
+// search indexes, and scans the types and sizes of their keys. It changes nothing, and keeps one
+// page of keys.
 //
 // It blocks for about ten seconds at most, and says what it has not seen by then. Called by
 // ServerCheck, on a thread.
