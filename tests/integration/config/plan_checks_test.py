@@ -57,6 +57,22 @@ class Sizes(Plans):
         used = int(re.search(rb"used_memory:(\d+)", ask(server, "INFO memory"))[1])
         ask(server, f"CONFIG SET maxmemory {(used + room) * 20 // 19}")
 
+    def warns(self, text):
+        done = self.a.cli("apply", "--dry-run")
+        self.assertIn(text, self.ok(done) + done.stderr)
+
+    @slow
+    def test_a_migration_may_make_the_room_and_sizes_may_be_denied(self):
+        self.start(server := self.shard_server())
+        ask(server, *(f"SET user:{n} v" for n in range(20_000)))
+        self.leave_room(server, 500_000)
+        self.wants(backends=[server.address, self.shard_server().address], **ENCRYPTED)
+        self.warns("The migration must make room for that")
+        self.wants(backends=[server.address], encrypt="read")
+        ask(server, "CONFIG SET maxmemory 0")
+        allow_all_but(server, "-strlen")
+        self.warns("the sizes of values are unknown")
+
     @slow
     def test_encrypted_values_need_room(self):
         self.start(server := self.redis("--maxmemory-policy", "allkeys-lru"))
@@ -76,8 +92,7 @@ class Sizes(Plans):
         self.leave_room(server, 1_000_000)
         ask(server, *(f"SET user:{n} {'v' * 100}" for n in range(20_000)))
         self.wants(**ENCRYPTED)
-        done = self.a.cli("apply", "--dry-run")
-        self.assertIn("so it may evict more keys", self.ok(done) + done.stderr)
+        self.warns("so it may evict more keys")
         ask(server, "CONFIG SET maxmemory-policy noeviction")
         self.stops("Raise its maxmemory")
 
@@ -90,8 +105,7 @@ class Sizes(Plans):
         self.leave_room(server, 4_000_000)
         self.stops("its values may grow by 7.6 MiB")
         self.leave_room(server, 20_000_000)
-        done = self.a.cli("apply", "--dry-run")
-        self.assertIn("its rewritten hashes may need more", self.ok(done) + done.stderr)
+        self.warns("its rewritten hashes may need more")
 
     @slow
     def test_a_value_may_be_too_large_to_encrypt(self):
