@@ -62,8 +62,8 @@ struct LayoutChange {
   /// Returns true if the key may be plain now, and is encrypted later.
   bool encrypts(std::string_view key) const;
   bool decompresses(std::string_view key) const;
-  /// Estimates the further bytes that a server needs for a string. `start` has at least the first
-  /// kStartOfValue bytes of its stored value.
+  /// Estimates the further bytes that a server needs for a string. `start` is its stored value, up
+  /// to kStartOfValue bytes.
   uint64_t growth_of_string(std::string_view key, uint64_t size, std::string_view start) const;
   /// The same for a hash whose values are all plain.
   uint64_t growth_of_hash(std::string_view key, uint64_t fields) const;

@@ -15,6 +15,7 @@
 #include "proxy/common/clock.h"
 #include "proxy/config/address.h"
 #include "proxy/config/login.h"
+#include "proxy/control/inspection/memory_growth.h"
 #include "proxy/control/persistence/persistence_check.h"
 
 namespace quorate::control {
@@ -180,15 +181,9 @@ class NeedsChecker {
     std::optional<std::string> events{};  ///< the value of kEventsSetting
     std::optional<uint64_t> room{};       ///< see Info::room()
     bool is_full_cache = false;           ///< it has evicted keys, and may evict any key
-    uint64_t growth = 0;                  ///< of its values, in bytes
-    uint64_t largest_growth = 0;          ///< of one key
-    bool has_encoded_hashes = false;      ///< whose growth is unknown
+    MemoryGrowth growth{};
     bool refuses_sizes = false;
 
-    void grow(uint64_t bytes) {
-      growth += bytes;
-      largest_growth = std::max(largest_growth, bytes);
-    }
     /// Returns 0 for an error, such as that of a key whose type has just changed.
     uint64_t size_in(std::string_view text) {
       const wire::RespTree reply = wire::tree_of(text);
@@ -418,10 +413,12 @@ class NeedsChecker {
     const base::Instant began = common::monotonic_now();
     const base::Instant deadline = began + (scans_end_ - began) / waiting;
     CheckedServer connection = connect(server);
-    // Otherwise the question for a size counts as a use of the key. Redis 7.0 refuses this.
+    // Otherwise STRLEN and HLEN count as uses of a key. Servers before Redis 7.2 refuse this.
     connection.ask({wire::own_spelling("CLIENT"), "NO-TOUCH", "ON"});
     uint64_t seen = 0;
     uint64_t visited = 0;  // also the keys that do not match
+    uint64_t total = 0;
+    for (const auto& [database, size] : server.sizes) total += size;
     for (const auto& [database, size] : server.sizes) {
       if (database != 0)
         require_for_scan(server, "SELECT", connection.ask({"SELECT", std::to_string(database)}));
@@ -431,23 +428,13 @@ class NeedsChecker {
         if (!server.refusal.empty()) return;
         visited += kKeysOfPage;
         if (cursor != "0" && common::monotonic_now() > deadline) {
-          extrapolate_growth(server, visited);
+          server.growth.extrapolate(visited, total);
           throw keys::Error("the time for the scan was over after " + base::counted(seen, "key") +
                             kScanIsIncomplete);
         }
       } while (cursor != "0");
     }
     server.is_scanned = true;
-  }
-
-  /// The largest key counts only once, because it may be the only one of its size.
-  static void extrapolate_growth(Server& server, uint64_t visited) {
-    double keys = 0;
-    for (const auto& [database, size] : server.sizes) keys += static_cast<double>(size);
-    const double factor = std::max(keys / static_cast<double>(visited), 1.0);
-    const double others = static_cast<double>(server.growth - server.largest_growth) * factor;
-    constexpr auto kMax = static_cast<double>(redis::kMaxInfoNumber);
-    server.growth = server.largest_growth + static_cast<uint64_t>(std::min(others, kMax));
   }
 
   /// Throws if the reply is an error.
@@ -505,7 +492,7 @@ class NeedsChecker {
       const uint64_t size = server.size_in(*reply++);
       const std::string start = wire::tree_of(*reply++).text;
       server.refuse_data(change_.refusal_for_size(key, size, start, pool_.limits));
-      server.grow(change_.growth_of_string(key, size, start));
+      server.growth.add(change_.growth_of_string(key, size, start));
     }
   }
 
@@ -517,28 +504,22 @@ class NeedsChecker {
     for (size_t i = 0; i < hashes.size(); ++i) {
       const std::string& key = hashes[i];
       if (!change_.before.spec.policies.of(key).encrypts())
-        server.grow(change_.growth_of_hash(key, server.size_in(replies[i])));
-      if (change_.before.encodes_hash(key)) server.has_encoded_hashes = true;
+        server.growth.add(change_.growth_of_hash(key, server.size_in(replies[i])));
+      if (change_.before.encodes_hash(key)) server.growth.add_encoded_hash();
     }
   }
 
-  /// A full cache never has room, and a migration changes who needs it. Both get only a warning.
   void judge_room(Server& server) {
-    const auto warn = [&](const std::string& what) {
-      verdict_.unknown.push_back(server.address + " " + what);
-    };
-    if (server.refuses_sizes) warn("refuses STRLEN or HLEN, so the sizes of values are unknown");
-    if (!server.room) return;
-    const std::string room = "has room for " + base::format_bytes(*server.room);
-    if (server.growth <= *server.room) {
-      if (server.has_encoded_hashes) warn(room + ", and its rewritten hashes may need more");
-      return;
+    if (server.refuses_sizes) {
+      verdict_.unknown.push_back(server.address +
+                                 " refuses STRLEN or HLEN, so the sizes of values are unknown");
     }
-    const std::string lack =
-        room + ", and its values may grow by " + base::format_bytes(server.growth);
-    if (server.is_full_cache) return warn(lack + ", so it may evict more keys");
-    if (!needs_.migrations.empty()) return warn(lack + ". The migration must make room for that");
-    server.refuse(lack + ". Raise its maxmemory");
+    if (!server.room) return;
+    const auto found =
+        server.growth.judge(*server.room, server.is_full_cache, !needs_.migrations.empty());
+    if (!found) return;
+    if (found->refuses) return server.refuse(found->text);
+    verdict_.unknown.push_back(server.address + " " + found->text);
   }
 
   void judge_key(Server& server, const std::string& key, const std::string& type) {
