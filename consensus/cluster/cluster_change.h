@@ -124,6 +124,17 @@ struct NoteIdentity {
   std::string expected_run_id;  ///< the change is refused if the map has a different run_id
   std::string run_id;
 };
+/// Replaces one voter's votes in Backend::resolution.
+struct VoteForAddresses {
+  static constexpr size_t kMaxVotes = 256;
+  struct Vote {
+    std::string address;      ///< BackendSpec::address
+    std::string expected_ip;  ///< the vote is ignored unless this is Resolution::ip
+    std::string ip;           ///< empty to take the vote back
+  };
+  SessionId voter{};  ///< 0 without a cluster
+  std::vector<Vote> votes{};
+};
 /// Records that the backend carries the marker of `incarnation`, and so counts as a replica.
 struct AdmitBackend {
   BackendSerial backend{};
@@ -498,7 +509,7 @@ using ChangeVariant =
                  UpdateMigration, CancelMigration, EndMigration, NoteOrphans, ReleasePool,
                  SetPolicies, NotePolicies, AdvanceRollout, RaiseGcWatermarks, NoteEvidence,
                  DrainFaultyBackend, NoteUnmarked, AcknowledgeLosses, RequestSave, NoteSave,
-                 NoteSuperseded, NoteOwnWrites, NotePersistence, ReadmitBackend>;
+                 NoteSuperseded, NoteOwnWrites, NotePersistence, ReadmitBackend, VoteForAddresses>;
 
 /// One change of the map. Its special members are compiled once: those of so large a variant cost a
 /// tenth of a library's compile time.

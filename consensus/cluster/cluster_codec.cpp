@@ -207,6 +207,8 @@ struct Format {
   static void fields(auto& io, Is<Saves> auto& m) {
     io(m.requested, m.finished, m.least, m.problem, m.awaited, m.skipped_in);
   }
+  static void fields(auto& io, Is<Resolution::Vote> auto& m) { io(m.voter, m.ip); }
+  static void fields(auto& io, Is<Resolution> auto& m) { io(m.ip, m.former_ip, m.votes); }
   static void fields(auto& io, Is<Backend> auto& m) {
     io(m.serial, m.pool, m.spec, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
        m.flaps);
@@ -215,7 +217,7 @@ struct Format {
     if (io.version() >= 4) io(m.refuses_data_id);
     if (io.version() >= 4)
       io(m.unmarked_data, m.forgeries, m.former_incarnation, m.persistence, m.saves, m.replaces,
-         m.busy_threshold_ms);
+         m.busy_threshold_ms, m.resolution);
   }
   static void fields(auto& io, Is<Lease> auto& m) {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
@@ -274,6 +276,10 @@ struct Format {
   static void fields(auto& io, Is<NoteIdentity> auto& m) {
     io(m.backend, m.expected_run_id, m.run_id);
   }
+  static void fields(auto& io, Is<VoteForAddresses::Vote> auto& m) {
+    io(m.address, m.expected_ip, m.ip);
+  }
+  static void fields(auto& io, Is<VoteForAddresses> auto& m) { io(m.voter, m.votes); }
   static void fields(auto& io, Is<AdmitBackend> auto& m) {
     io(m.backend, m.expected, m.incarnation);
   }

@@ -311,6 +311,21 @@ struct Saves {
   bool operator==(const Saves&) const = default;
 };
 
+/// The IP address of a backend that is given by a DNS name (changes/address_changes.cpp).
+struct Resolution {
+  struct Vote {
+    SessionId voter{};  ///< may have ended; the vote then counts no more
+    std::string ip{};
+
+    bool operator==(const Vote&) const = default;
+  };
+  std::string ip{};  ///< empty until the voters have agreed
+  std::string former_ip{};
+  std::vector<Vote> votes{};  ///< for other addresses than `ip`; at most one of each voter
+
+  bool operator==(const Resolution&) const = default;
+};
+
 struct Backend {
   BackendSerial serial{};
   PoolSerial pool{};
@@ -343,6 +358,7 @@ struct Backend {
   BackendSerial replaces{};
   /// In an "all" pool: redis::lowered_busy_threshold_ms(), as the leader saw it last.
   uint32_t busy_threshold_ms = 0;
+  Resolution resolution{};  ///< the same in all backends with this address, or empty
 
   bool is_faulty() const { return !evidence.what.empty(); }
   bool operator==(const Backend&) const = default;

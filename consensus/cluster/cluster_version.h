@@ -50,6 +50,7 @@
 //                     NotePersistence, Backend::persistence, ReadmitBackend,
 //                     Backend::former_incarnation; ThawSlots admits, leaves a Loss, or is automatic
 //                     FilePool::sentinel_address and has_sentinel_tls, Backend::busy_threshold_ms
+//                     VoteForAddresses, Backend::resolution
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     min_copies of PoolSpec and Shard, Shard::eligible, Pool::predates_min_copies
 //                     AddBackend::replaces, Backend::replaces

@@ -9,6 +9,7 @@
 // shard_changes.cpp: shards. loss_changes.cpp: what failovers lost. adoption.cpp: foreign servers.
 // migration_changes.cpp: migrations. release_changes.cpp: the release of a pool.
 // pool_validation.cpp: the validation of settings. faulty_servers.cpp: evidence and its effect.
+// address_changes.cpp: the IP addresses of DNS names.
 #pragma once
 
 #include <optional>
@@ -52,6 +53,7 @@ DECLARE_STEPS(ReadyBackend);
 DECLARE_STEPS(DrainBackend);
 DECLARE_STEPS(RemoveBackend);
 DECLARE_STEPS(NoteIdentity);
+DECLARE_STEPS(VoteForAddresses);
 DECLARE_STEPS(AdmitBackend);
 DECLARE_STEPS(ReadmitBackend);
 DECLARE_STEPS(NotePersistence);

@@ -52,6 +52,11 @@ class Describer {
   std::string operator()(const NoteIdentity& c) const {
     return name_of(c.backend) + " has run_id " + c.run_id;
   }
+  std::string operator()(const VoteForAddresses& c) const {
+    if (c.votes.size() != 1) return "votes for " + std::to_string(c.votes.size()) + " addresses";
+    const VoteForAddresses::Vote& vote = c.votes.front();
+    return "a vote for " + vote.address + " at " + (vote.ip.empty() ? vote.expected_ip : vote.ip);
+  }
   std::string operator()(const AdmitBackend& c) const { return "admit " + name_of(c.backend); }
   std::string operator()(const ReadmitBackend& c) const {
     return "admit " + name_of(c.backend) + " with the data of its synced log";

@@ -31,7 +31,7 @@ ClusterVersion version_needed(const Kind&) {
 }
 
 template <OneOf<AcknowledgeLosses, NoteOwnWrites, ReadmitBackend, NotePersistence, NoteUnmarked,
-                NoteSuperseded, RequestSave, NoteSave>
+                NoteSuperseded, RequestSave, NoteSave, VoteForAddresses>
               Kind>
 ClusterVersion version_needed(const Kind&) {
   return 4;

@@ -140,7 +140,8 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       NoteSuperseded{BackendSerial{1}, 2, 3},
       NoteOwnWrites{SessionId{1}, 2, {{PoolSerial{3}, 4, true}}},
       NotePersistence{{{BackendSerial{1}, "r", Persistence::kAlways}}},
-      ReadmitBackend{BackendSerial{1}, "r", {2, 3}}};
+      ReadmitBackend{BackendSerial{1}, "r", {2, 3}},
+      VoteForAddresses{SessionId{1}, {{"db:1", "10.0.0.1", "10.0.0.2"}}}};
   CHECK(changes.size() == std::variant_size_v<ChangeVariant>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {
