@@ -1,7 +1,6 @@
 #include "backends/io/dialer.h"
 
 #include <algorithm>
-#include <cstring>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -10,6 +9,7 @@
 
 #include "backends/io/fault_injector.h"
 #include "backends/io/handshaker.h"
+#include "backends/io/resolved_addresses.h"
 
 namespace quorate::io {
 
@@ -25,7 +25,7 @@ class KnownAddresses {
   }
 
   struct Entry {
-    std::vector<sockaddr_storage> addresses;
+    std::vector<std::string> addresses;
     std::string connected;    ///< see last_good_address()
     bool is_failing = false;  ///< a lookup has been overdue, and none has answered since
     uint32_t lookups = 0;     ///< under way
@@ -55,6 +55,12 @@ class KnownAddresses {
 /// A lookup gets half of the timeout before the last good addresses are used. While the lookups of
 /// the name fail, it gets at most this long.
 constexpr uint64_t kWaitForFailingDnsMs = 50;
+
+/// Returns false if `ip` is not an IP address.
+bool parse_ip(const std::string& ip, uint16_t port, sockaddr_storage& address) {
+  return uv_ip4_addr(ip.c_str(), port, reinterpret_cast<sockaddr_in*>(&address)) == 0 ||
+         uv_ip6_addr(ip.c_str(), port, reinterpret_cast<sockaddr_in6*>(&address)) == 0;
+}
 
 }  // namespace
 
@@ -87,14 +93,11 @@ class Dialer::Attempt final : public Stream::Listener {
       stream_->connect_pipe(endpoint_.path);
       return;
     }
-    sockaddr_storage address{};
-    const char* host = endpoint_.host.c_str();
-    if (uv_ip4_addr(host, endpoint_.port, reinterpret_cast<sockaddr_in*>(&address)) == 0 ||
-        uv_ip6_addr(host, endpoint_.port, reinterpret_cast<sockaddr_in6*>(&address)) == 0) {
-      untried_.push_back(address);
+    if (sockaddr_storage address{}; parse_ip(endpoint_.host, endpoint_.port, address)) {
+      untried_ = {endpoint_.host};
       return try_next();
     }
-    resolve();
+    resolved_address().needs_lookup() ? resolve() : try_known_addresses();
   }
 
   /// Ends the attempt without calling `done`. Safe at any time.
@@ -104,6 +107,11 @@ class Dialer::Attempt final : public Stream::Listener {
   }
 
   void on_connected(Stream& stream, int status) override {
+    if (status == 0 && has_addresses_ && party_ == tls::Party::kBackend &&
+        !ResolvedAddresses::of_process().on_connected(endpoint_.host, endpoint_.port, tried_)) {
+      std::exchange(stream_, nullptr)->close();
+      return try_known_addresses();
+    }
     if (status == 0) {
       stream_ = nullptr;
       if (has_addresses_) with_name([&](Name& name) { name.connected = stream.peer_ip(); });
@@ -127,6 +135,10 @@ class Dialer::Attempt final : public Stream::Listener {
   using Name = KnownAddresses::Entry;
 
   void with_name(auto use) const { KnownAddresses::instance().with(endpoint_, use); }
+  ResolvedAddress resolved_address() const {
+    if (party_ != tls::Party::kBackend) return {.is_of_backend = false};
+    return ResolvedAddresses::of_process().find(endpoint_.host, endpoint_.port);
+  }
   void note_overdue_lookup() const {
     with_name([](Name& name) { name.is_failing = true; });
   }
@@ -215,10 +227,7 @@ class Dialer::Attempt final : public Stream::Listener {
   /// An answer that comes too late for this attempt serves the next one.
   void on_resolved(int status, addrinfo* found) {
     resolving_ = false;
-    std::vector<sockaddr_storage> addresses;
-    for (const addrinfo* one = found; one != nullptr && status == 0; one = one->ai_next) {
-      std::memcpy(&addresses.emplace_back(), one->ai_addr, one->ai_addrlen);
-    }
+    std::vector<std::string> addresses = ips_of(found);
     uv_freeaddrinfo(found);
     with_name([&](Name& name) {
       name.lookups -= std::min(name.lookups, 1U);
@@ -237,6 +246,10 @@ class Dialer::Attempt final : public Stream::Listener {
     time_out_in(time_left_ms());
     with_name([this](const Name& name) { untried_ = name.addresses; });
     if (untried_.empty() && why_.text.empty()) does_not_resolve(UV_EAI_NONAME);
+    const bool has_answer = !untried_.empty();
+    const ResolvedAddress resolved = resolved_address();
+    untried_ = resolved.usable_of(std::move(untried_));
+    if (untried_.empty() && has_answer) why_ = resolved.why_unusable(endpoint_.host);
     std::ranges::reverse(untried_);
     try_next();
   }
@@ -257,8 +270,13 @@ class Dialer::Attempt final : public Stream::Listener {
 
   void try_next() {
     while (!untried_.empty()) {
-      const sockaddr_storage address = untried_.back();
+      tried_ = std::move(untried_.back());
       untried_.pop_back();
+      sockaddr_storage address{};
+      if (!parse_ip(tried_, endpoint_.port, address)) {
+        cannot_connect(UV_EINVAL);
+        continue;
+      }
       stream_ = Stream::tcp(dialer_.loop_, *this, dialer_.buffer_);
       const int status = stream_->connect_tcp(reinterpret_cast<const sockaddr*>(&address));
       if (status == 0) return;
@@ -304,10 +322,11 @@ class Dialer::Attempt final : public Stream::Listener {
   base::Error why_;  // the error for the last address tried
   uv_timer_t timer_{};
   uv_getaddrinfo_t request_{};
-  std::vector<sockaddr_storage> untried_;  // the next address is at the back
-  Stream* stream_ = nullptr;               // while it connects
-  std::unique_ptr<Handshaker> shaker_;     // has the stream after that
-  uint64_t deadline_ms_ = 0;               // on the clock of the loop
+  std::string tried_;                   // the address of `stream_`
+  std::vector<std::string> untried_;    // the next address is at the back
+  Stream* stream_ = nullptr;            // while it connects
+  std::unique_ptr<Handshaker> shaker_;  // has the stream after that
+  uint64_t deadline_ms_ = 0;            // on the clock of the loop
   bool resolving_ = false;
   bool has_addresses_ = false;  // the attempt no longer waits for the lookup
   bool finished_ = false;

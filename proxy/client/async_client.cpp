@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <chrono>
 #include <deque>
+#include <optional>
 #include <utility>
 
+#include "backends/io/resolved_addresses.h"
 #include "backends/redis/handshake.h"
 #include "consensus/base/assert.h"
 #include "proxy/client/endpoints.h"
@@ -22,9 +24,11 @@ struct AsyncClient::Connection {
   ConnectionId id;
   link::ReplyFramer framer;
   OnFailure on_failure;
+  std::string host;
+  uint16_t port;
   uv_timer_t timer{};
   io::Stream* stream = nullptr;
-  bool cannot_write = false;
+  std::optional<base::Error> cannot_write;
   std::string unsent;
   std::deque<Question> questions;
   OnBytes on_reply;
@@ -43,7 +47,8 @@ AsyncClient::~AsyncClient() { ASSERT(connections_.empty()); }
 ConnectionId AsyncClient::open(const relay::BackendPlan& server, link::Flavor flavor,
                                base::Duration timeout, OnFailure on_failure) {
   const ConnectionId id{++last_id_};
-  auto* connection = new Connection{this, id, link::ReplyFramer(flavor), std::move(on_failure)};
+  auto* connection = new Connection{
+      this, id, link::ReplyFramer(flavor), std::move(on_failure), server.host, server.port};
   connections_[id] = connection;
   uv_timer_init(loop_, &connection->timer);
   connection->timer.data = connection;
@@ -122,8 +127,8 @@ void AsyncClient::fail_after(Connection& connection, base::Duration wait) {
       &connection.timer,
       [](uv_timer_t* timer) {
         auto& late = *static_cast<Connection*>(timer->data);
-        late.async_client->fail(late,
-                                {.text = late.cannot_write ? "cannot write" : "no answer in time"});
+        late.async_client->fail(
+            late, late.cannot_write.value_or(base::Error{.text = "no answer in time"}));
       },
       static_cast<uint64_t>(std::max<int64_t>(ms, 0)), 0);
 }
@@ -145,6 +150,11 @@ void AsyncClient::on_dialed(ConnectionId id, io::Stream* stream, const base::Err
 void AsyncClient::write(Connection& connection) {
   if (connection.stream == nullptr || connection.stream->is_writing() || connection.unsent.empty())
     return;
+  if (io::ResolvedAddresses::of_process().has_left(connection.host, connection.port,
+                                                   connection.stream->peer_ip())) {
+    connection.cannot_write = why_address_is_left();
+    return fail_after(connection, {});
+  }
   std::string bytes = std::exchange(connection.unsent, {});
   uv_buf_t buffer = uv_buf_init(bytes.data(), static_cast<unsigned>(bytes.size()));
   const ssize_t written = connection.stream->try_write(&buffer, 1);
@@ -152,7 +162,7 @@ void AsyncClient::write(Connection& connection) {
     buffer = uv_buf_init(buffer.base + written, static_cast<unsigned>(buffer.len - written));
     if (buffer.len == 0 || connection.stream->start_write(&buffer, 1, true) == 0) return;
   }
-  connection.cannot_write = true;
+  connection.cannot_write = base::Error{.text = "cannot write"};
   fail_after(connection, {});
 }
 

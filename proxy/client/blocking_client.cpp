@@ -2,10 +2,12 @@
 
 #include <utility>
 
+#include "backends/io/resolved_addresses.h"
 #include "backends/memcached/handshake.h"
 #include "backends/redis/handshake.h"
 #include "backends/wire/resp_reply.h"
 #include "backends/wire/resp_write.h"
+#include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
 
 namespace quorate::client {
@@ -14,12 +16,14 @@ BlockingClient::BlockingClient(const config::Address& address, config::Protocol 
                                base::Duration timeout)
     : is_redis_(protocol == config::Protocol::kRedis),
       timeout_(timeout),
+      host_(address.host),
+      port_(address.port),
       faults_(link::fault_address(address.host, address.port, address.path), timeout),
       cause_(faults_.before_connect()) {
   if (!ok()) return;
   auto connected = BlockingSocket::connect(address, timeout);
   if (connected) {
-    socket_.emplace(std::move(connected).value());
+    peer_ip_ = socket_.emplace(std::move(connected).value()).peer_ip();
   } else {
     cause_ = connected.error();
   }
@@ -58,6 +62,8 @@ bool BlockingClient::has_input() const {
 
 void BlockingClient::send(std::string_view bytes) {
   if (ok()) cause_ = faults_.before_send();
+  if (ok() && io::ResolvedAddresses::of_process().has_left(host_, port_, peer_ip_))
+    cause_ = why_address_is_left();
   if (socket_ && ok()) cause_ = socket_->send(bytes);
 }
 

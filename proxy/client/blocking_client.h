@@ -86,6 +86,9 @@ class BlockingClient {
 
   const bool is_redis_;
   const base::Duration timeout_;
+  std::string host_;
+  uint16_t port_;
+  std::string peer_ip_;
   size_t max_reply_bytes_ = 64 * limits::kMiB;
   BlockingFaults faults_;
   std::optional<BlockingSocket> socket_;

@@ -16,7 +16,9 @@
 #include <memory>
 #include <system_error>
 #include <utility>
+#include <vector>
 
+#include "backends/io/resolved_addresses.h"
 #include "backends/tls/handshake.h"
 #include "backends/tls/records.h"
 #include "backends/tls/tally.h"
@@ -59,17 +61,39 @@ int connect_unix(const std::string& path, base::Duration timeout) {
   return connect_to(AF_UNIX, reinterpret_cast<const sockaddr*>(&address), sizeof address, timeout);
 }
 
-base::Result<int, std::string> connect_tcp(const config::Address& address, base::Duration timeout) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
+using AddressList = std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)>;
+
+base::Result<AddressList, std::string> look_up_host(const std::string& host, uint16_t port,
+                                                    int flags) {
+  const addrinfo hints{.ai_flags = flags, .ai_socktype = SOCK_STREAM};
   addrinfo* list = nullptr;
-  const int result =
-      ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &list);
+  const int result = ::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &list);
   if (result != 0) return Failure{std::string(::gai_strerror(result))};
-  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(list, ::freeaddrinfo);
+  return AddressList(list, ::freeaddrinfo);
+}
+
+base::Result<int, std::string> connect_tcp(const config::Address& address, base::Duration timeout) {
+  io::ResolvedAddresses& table = io::ResolvedAddresses::of_process();
+  const io::ResolvedAddress resolved = table.find(address.host, address.port);
+  std::vector<std::string> listed;
+  if (resolved.needs_lookup()) {
+    const auto found = look_up_host(address.host, address.port, 0);
+    if (!found) return Failure{found.error()};
+    listed = io::ips_of(found.value().get());
+    std::ranges::sort(listed);  // so a check of a new backend sees the server that it will get
+  }
+  const std::vector<std::string> usable = resolved.usable_of(std::move(listed));
+  if (usable.empty()) return Failure{resolved.why_unusable(address.host).text};
   int descriptor = -ECONNREFUSED;
-  for (const addrinfo* one = list; one != nullptr && descriptor < 0; one = one->ai_next) {
-    descriptor = connect_to(one->ai_family, one->ai_addr, one->ai_addrlen, timeout);
+  for (const std::string& ip : usable) {
+    const auto parsed = look_up_host(ip, address.port, AI_NUMERICHOST);
+    if (!parsed) continue;
+    const addrinfo& one = *parsed.value();
+    descriptor = connect_to(one.ai_family, one.ai_addr, one.ai_addrlen, timeout);
+    if (descriptor < 0) continue;
+    if (table.on_connected(address.host, address.port, ip)) break;
+    ::close(descriptor);
+    descriptor = -ECONNABORTED;
   }
   return descriptor;
 }

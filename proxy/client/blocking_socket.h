@@ -22,8 +22,9 @@ base::Error no_answer_within(base::Duration timeout);
 
 class BlockingSocket {
  public:
-  /// Tries each address that a name resolves to, and shakes hands if the address has TLS. The kinds
-  /// of all errors of this class are kNoAnswerWithin, kClosed, kTls and kOther.
+  /// Tries each address that a name resolves to, or the one of a backend (io::ResolvedAddresses).
+  /// Shakes hands if the address has TLS. The kinds of all errors of this class are
+  /// kNoAnswerWithin, kClosed, kTls and kOther.
   static base::Result<BlockingSocket, base::Error> connect(const config::Address& address,
                                                            base::Duration timeout,
                                                            tls::Party party = tls::Party::kBackend);

@@ -23,6 +23,10 @@ base::Error why_server_ended(const io::Stream& stream, int status) {
                           : stream.why_ended(status);
 }
 
+base::Error why_address_is_left() {
+  return base::error_of(base::ErrorKind::kClosed, {", because its name has a new address"});
+}
+
 const tls::Choice& unverified_tls() {
   static const tls::Choice choice = [] {
     const tls::Material material{.name = "(unverified)", .verify = tls::Verify::kNone};

@@ -17,6 +17,8 @@ config::Address address_of(const relay::BackendPlan& server);
 
 /// Explains the `status` with which a server's stream has ended.
 base::Error why_server_ended(const io::Stream& stream, int status);
+/// Explains the end of a connection to an address that the server's name has left.
+base::Error why_address_is_left();
 
 /// Returns a Choice that accepts any server. It only serves to learn whether a server speaks TLS
 /// and lives: its connections must carry no password and no data.

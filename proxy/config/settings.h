@@ -46,7 +46,7 @@ enum class Discovery : uint8_t {
 };
 /// What a backend with a DNS name stands for.
 enum class Resolve : uint8_t {
-  kOne,  ///< one server, at the first address that accepts a connection
+  kOne,  ///< one server, at one of its addresses
   kAll,  ///< one server for each address
 };
 enum class Reads : uint8_t {

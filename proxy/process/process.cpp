@@ -107,14 +107,15 @@ Process::Process(RunOptions options)
       fault_distributor_(&loop_, faults_, topology_, workers_),
       discoverer_(&loop_, buffer_, [this](const std::string& pool) { on_found(pool); }),
       resolver_(&loop_, settings_, topology_),
-      incident_tracker_({settings_, options_.config_file, facts_, topology_, discoverer_, resolver_,
-                         quorum_controller_, faults_.active(), timeline_, fleet_, workload_},
-                        [this](cluster::PoolSerial pool, uint64_t number) {
-                          return shards_.losses().lost_keys(pool, number);
-                        }),
+      incident_tracker_(
+          {settings_, options_.config_file, facts_, topology_, discoverer_, resolver_,
+           address_keeper_, quorum_controller_, faults_.active(), timeline_, fleet_, workload_},
+          [this](cluster::PoolSerial pool, uint64_t number) {
+            return shards_.losses().lost_keys(pool, number);
+          }),
       busy_scripts_(topology_, facts_.busy_scripts),
       health_checker_(
-          {&loop_, phase_, settings_, topology_, workers_, discoverer_,
+          {&loop_, phase_, settings_, topology_, workers_, discoverer_, address_keeper_,
            incident_tracker_.local_health()},
           buffer_,
           {std::bind_front(&control::IncidentTracker::on_probe, &incident_tracker_),
@@ -197,8 +198,9 @@ int Process::run() {
 
 /// Each event reaches the components in this order. A new component goes before the reloader.
 void Process::list_components() {
-  components_.add(changes_);        // ends a sweep before a worker has another ring
-  components_.add(worker_driver_);  // has each plan first; the threads end before the rest closes
+  components_.add(changes_);         // ends a sweep before a worker has another ring
+  components_.add(address_keeper_);  // knows a name before a worker dials it
+  components_.add(worker_driver_);   // has each plan first; the threads end before the rest closes
   components_.emplace<control::OwnWritesReporter>(control::OwnWritesReporterDependencies{
       settings_, topology_, workers_, queries_,
       [this] { return !takeover_.is_taking_over() && membership_.handover().owns_data_dir(); }});

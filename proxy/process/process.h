@@ -27,6 +27,7 @@
 #include "proxy/common/timer.h"
 #include "proxy/control/api/io/change_api.h"
 #include "proxy/control/apply/reload_lines.h"
+#include "proxy/control/discovery/io/address_keeper.h"
 #include "proxy/control/discovery/io/discoverer.h"
 #include "proxy/control/discovery/io/resolver.h"
 #include "proxy/control/faults/io/fault_distributor.h"
@@ -152,6 +153,8 @@ class Process {
   control::FaultDistributor fault_distributor_;
   control::Discoverer discoverer_;
   control::Resolver resolver_;
+  control::AddressKeeper address_keeper_{
+      {&loop_, settings_, facts_, topology_, workers_, timeline_}, buffer_};
   control::IncidentTracker incident_tracker_;
   control::BusyScriptTracker busy_scripts_;
   control::HealthChecker health_checker_;

@@ -14,6 +14,7 @@ const char* to_string(EventKind kind) {
     case EventKind::kFilling: return "filling";
     case EventKind::kInUse: return "in_use";
     case EventKind::kPrimaryChanged: return "primary_changed";
+    case EventKind::kAddressChanged: return "address_changed";
     case EventKind::kWritesLost: return "writes_lost";
     case EventKind::kLeader: return "leader";
     case EventKind::kMemberDown: return "member_down";

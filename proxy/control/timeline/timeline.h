@@ -22,6 +22,7 @@ enum class EventKind : uint8_t {
   kFilling,         ///< a backend has begun to receive its data
   kInUse,           ///< a backend serves again, or is a replica in sync
   kPrimaryChanged,  ///< `backend` is the new primary of its shard
+  kAddressChanged,  ///< this proxy has moved its connections to another IP address of `backend`
   kWritesLost,      ///< a failover has lost writes; a later event with the same `number` knows more
   kLeader,          ///< `member` leads the cluster
   kMemberDown,

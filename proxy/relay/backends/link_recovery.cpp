@@ -33,6 +33,7 @@ void LinkRecovery::on_news(cluster::BackendId id, BackendNews news) {
     case BackendNews::kUnreachable: abandon_links(*subject); break;
     case BackendNews::kReadonly: renew_links(*subject); break;
     case BackendNews::kReplaced: close_stale_links(*subject); break;
+    case BackendNews::kNewAddress: leave_address(*subject); break;
   }
 }
 
@@ -97,6 +98,24 @@ void LinkRecovery::leave_former_primary(Backend& former, Link& link) {
   if (owner != nullptr && owner->pin == &link && std::exchange(owner->holds_pin, false)) {
     dialects_.of(*owner).on_pin_lost(*owner);
   }
+}
+
+void LinkRecovery::leave_address(Backend& backend) {
+  std::vector<Link*> links = backend.links();
+  std::erase_if(links, [](const Link* link) { return link->state() == LinkState::kClosed; });
+  for (Link* link : links) {
+    const bool blocks = !link->pendings().empty() && link->pendings().back().is_blocking;
+    if (link->is_feed() && link->state() == LinkState::kReady) {
+      closer_.drop(*link, LinkLoss::kClosed);  // the subscribers are closed
+    } else if (!blocks && (link->is_lent() || link->kind() == link::LinkKind::kMain)) {
+      leave_former_primary(backend, *link);
+    } else {
+      closer_.give_up(*link);
+    }
+  }
+  backend.databases.clear();
+  backend.end_backoff(turn_.now());
+  turn_.wake_at(turn_.now());
 }
 
 void LinkRecovery::close_waiting_links(Backend& backend, base::Instant unless_heard_after) {

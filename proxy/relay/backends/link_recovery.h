@@ -2,7 +2,7 @@
 // longer a primary. A worker never decides that a backend is unhealthy. It reports a LinkEvent, the
 // control thread runs a health check, and the result comes back as BackendNews or as a new plan.
 //
-// A failover behind a name or a virtual address takes two steps, as -READONLY alone proves nothing:
+// A failover behind a virtual address takes two steps, as -READONLY alone proves nothing:
 //
 //   -READONLY --> renew_links(), in every worker: new commands use new connections, and no client
 //        |        loses anything
@@ -58,6 +58,8 @@ class LinkRecovery : LinkRecoveryDependencies {
   /// A former primary that is alive answers the requests that it has got: it has either executed
   /// them before the switchover, or refuses them. The link is closed after its last reply.
   void leave_former_primary(link::Backend& former, link::Link& link);
+  /// Closes all links. Those with commands that do not block get their replies first.
+  void leave_address(link::Backend& backend);
   void reconnect_now(link::Backend& backend);
   /// Closes the links to an unreachable host. Such a host closes nothing itself, and the backend
   /// may never be ejected. If one link still brings replies, only the overdue links are closed,

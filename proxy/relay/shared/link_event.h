@@ -45,6 +45,7 @@ enum class BackendNews : uint8_t {
   kUnreachable,  ///< open connections get no reply, and the server is not just busy
   kReadonly,     ///< a worker has reported LinkEvent::Kind::kReadonly
   kReplaced,     ///< after kReadonly, the backend's address leads to another process
+  kNewAddress,   ///< the backend's DNS name has moved to another IP address
 };
 
 }  // namespace quorate::relay

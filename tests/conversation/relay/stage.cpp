@@ -522,6 +522,7 @@ bool Stage::tell_news(std::string_view text) {
       {"answers", relay::BackendNews::kAnswers},
       {"unreachable", relay::BackendNews::kUnreachable},
       {"readonly", relay::BackendNews::kReadonly},
+      {"new-address", relay::BackendNews::kNewAddress},
       {"replaced", relay::BackendNews::kReplaced}};
   const std::string_view backend = next_word(text);
   if (backend.size() != 1 || !names.contains(text)) return false;

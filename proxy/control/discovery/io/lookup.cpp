@@ -3,38 +3,73 @@
 #include <netdb.h>
 #include <sys/socket.h>
 
-#include <array>
-#include <set>
+#include <algorithm>
+#include <memory>
+#include <utility>
 #include <vector>
+
+#include "backends/io/resolved_addresses.h"
 
 namespace quorate::control {
 
-const addrinfo& lookup_hints() {
-  static constexpr addrinfo kHints{.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-  return kHints;
+namespace {
+
+constexpr addrinfo kLookupHints{.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
+
+std::vector<std::string> sorted_ips_of(const addrinfo* found) {
+  std::vector<std::string> ips = io::ips_of(found);
+  std::ranges::sort(ips);
+  return ips;
 }
 
-Lookup lookup_of(const addrinfo* found) {
-  std::set<std::string> v4;
-  std::set<std::string> v6;
-  for (; found != nullptr; found = found->ai_next) {
-    std::array<char, NI_MAXHOST> text{};
-    if (::getnameinfo(found->ai_addr, found->ai_addrlen, text.data(), text.size(), nullptr, 0,
-                      NI_NUMERICHOST) == 0) {
-      (found->ai_family == AF_INET ? v4 : v6).emplace(text.data());
-    }
-  }
-  const std::set<std::string>& chosen = v4.empty() ? v6 : v4;
-  return std::vector(chosen.begin(), chosen.end());
+}  // namespace
+
+Lookup in_one_family(const Lookup& lookup) {
+  if (!lookup.ok()) return lookup;
+  std::vector<std::string> v4 = lookup.value();
+  std::erase_if(v4, [](const std::string& ip) { return ip.find(':') != std::string::npos; });
+  return v4.empty() ? lookup.value() : v4;
 }
 
 Lookup look_up(const std::string& name) {
   addrinfo* found = nullptr;
-  const int status = ::getaddrinfo(name.c_str(), nullptr, &lookup_hints(), &found);
+  const int status = ::getaddrinfo(name.c_str(), nullptr, &kLookupHints, &found);
   if (status != 0) return base::Failure{std::string(::gai_strerror(status))};
-  Lookup lookup = lookup_of(found);
+  const Lookup lookup = sorted_ips_of(found);
   ::freeaddrinfo(found);
-  return lookup;
+  return in_one_family(lookup);
+}
+
+struct Lookups::Query {
+  uv_getaddrinfo_t request{};
+  Lookups* owner = nullptr;  ///< nullptr if nobody waits for the result
+  Done done;
+};
+
+void Lookups::begin(const std::string& name, Done done) {
+  auto* query = new Query{.owner = this, .done = std::move(done)};
+  query->request.data = query;
+  queries_.insert(query);
+  const int status =
+      uv_getaddrinfo(loop_, &query->request, on_resolved, name.c_str(), nullptr, &kLookupHints);
+  if (status != 0) on_resolved(&query->request, status, nullptr);
+}
+
+void Lookups::on_resolved(uv_getaddrinfo_t* request, int status, addrinfo* found) {
+  const std::unique_ptr<Query> query(static_cast<Query*>(request->data));
+  const Lookup lookup =
+      status == 0 ? Lookup(sorted_ips_of(found)) : base::Failure{std::string(uv_strerror(status))};
+  uv_freeaddrinfo(found);
+  if (query->owner == nullptr) return;
+  query->owner->queries_.erase(query.get());
+  query->done(lookup, status == UV_EAI_NONAME || status == UV_EAI_NODATA);
+}
+
+void Lookups::close() {
+  for (Query* query : std::exchange(queries_, {})) {
+    query->owner = nullptr;
+    uv_cancel(reinterpret_cast<uv_req_t*>(&query->request));
+  }
 }
 
 }  // namespace quorate::control

@@ -2,13 +2,11 @@
 
 #include <algorithm>
 #include <chrono>
-#include <memory>
 #include <utility>
 #include <variant>
 
 #include "proxy/common/log.h"
 #include "proxy/config/dns_names.h"
-#include "proxy/control/discovery/io/lookup.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/member/group_log.h"
 
@@ -25,12 +23,6 @@ bool define_alike(const config::PoolSettings& a, const config::PoolSettings& b) 
 }
 
 }  // namespace
-
-struct Resolver::Query {
-  uv_getaddrinfo_t request{};
-  Resolver* owner = nullptr;  ///< nullptr if nobody waits for the result
-  std::string name;
-};
 
 void Resolver::on_tick(const Tick& tick) {
   const auto& [membership, now, is_serving] = tick;
@@ -66,46 +58,20 @@ void Resolver::look_up_names(base::Instant now) {
       ++it;
       continue;
     }
-    abandon(it->second);
     names_.erase(it->first);
     it = asking_.erase(it);
   }
   for (const auto& [name, interval] : intervals) {
     const auto [place, is_new] = asking_.try_emplace(name);
     Asking& asking = place->second;
-    if (asking.query != nullptr || (!is_new && now - asking.began < interval)) continue;
-    asking.began = now;
-    begin_lookup(name, asking);
+    if (asking.is_running || (!is_new && now - asking.began < interval)) continue;
+    asking = {.began = now, .is_running = true};
+    lookups_.begin(name, [this, asked = name](const Lookup& lookup, bool) {
+      if (!asking_.contains(asked)) return;
+      asking_.at(asked).is_running = false;
+      names_[asked].on_lookup(in_one_family(lookup));
+    });
   }
-}
-
-void Resolver::begin_lookup(const std::string& name, Asking& asking) {
-  auto query = std::make_unique<Query>(Query{.owner = this, .name = name});
-  query->request.data = query.get();
-  const int status =
-      uv_getaddrinfo(loop_, &query->request, on_resolved, name.c_str(), nullptr, &lookup_hints());
-  if (status == 0) {
-    asking.query = query.release();
-  } else {
-    names_[name].on_lookup(base::Failure{std::string(uv_strerror(status))});
-  }
-}
-
-void Resolver::on_resolved(uv_getaddrinfo_t* request, int status, addrinfo* found) {
-  const std::unique_ptr<Query> query(static_cast<Query*>(request->data));
-  if (Resolver* self = query->owner) {
-    self->asking_.at(query->name).query = nullptr;
-    self->names_[query->name].on_lookup(
-        status == 0 ? lookup_of(found) : base::Failure{std::string(uv_strerror(status))});
-  }
-  uv_freeaddrinfo(found);
-}
-
-void Resolver::abandon(Asking& asking) {
-  if (asking.query == nullptr) return;
-  asking.query->owner = nullptr;
-  uv_cancel(reinterpret_cast<uv_req_t*>(&asking.query->request));
-  asking.query = nullptr;
 }
 
 /// Returns the change for one pool that a reload has added, changed or removed.
@@ -160,10 +126,6 @@ std::optional<std::string> Resolver::refusal_for(const OperatorCommand& command)
     if (why) return why;
   }
   return std::nullopt;
-}
-
-void Resolver::close() {
-  for (auto& [name, asking] : asking_) abandon(asking);
 }
 
 }  // namespace quorate::control

@@ -15,6 +15,7 @@
 
 #include "proxy/control/changes/operator_command.h"
 #include "proxy/control/discovery/dns_changes.h"
+#include "proxy/control/discovery/io/lookup.h"
 #include "proxy/control/io/component.h"
 #include "proxy/control/plan/io/topology.h"
 
@@ -24,7 +25,7 @@ class Resolver final : public Component {
  public:
   /// All arguments must outlive this object, which uses none of them before on_tick().
   Resolver(uv_loop_t* loop, const config::Settings& settings, const Topology& topology)
-      : loop_(loop), settings_(settings), topology_(topology) {}
+      : lookups_(loop), settings_(settings), topology_(topology) {}
 
   void on_tick(const Tick& tick) override;
   /// Returns why a pool does not follow DNS, by pool.
@@ -34,23 +35,19 @@ class Resolver final : public Component {
   /// The map of the process that this one replaces has the pool already, from the same entries.
   void keep(const config::PoolSettings& pool) { applied_[pool.name] = pool; }
   /// The loop must keep running until the lookups have ended.
-  void close() override;
+  void close() override { lookups_.close(); }
 
  private:
-  struct Query;
   struct Asking {
     base::Instant began{};
-    Query* query = nullptr;  ///< while a lookup runs; its callback frees it
+    bool is_running = false;
   };
 
   void look_up_names(base::Instant now);
-  void begin_lookup(const std::string& name, Asking& asking);
-  static void on_resolved(uv_getaddrinfo_t* request, int status, addrinfo* found);
-  static void abandon(Asking& asking);
   std::optional<cluster::Change> next_change_of_file();
   void propose(member::Membership& membership, cluster::Change change, base::Instant now);
 
-  uv_loop_t* loop_;
+  Lookups lookups_;
   const config::Settings& settings_;
   const Topology& topology_;
   std::map<std::string, Asking> asking_;  ///< by name

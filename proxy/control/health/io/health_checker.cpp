@@ -139,6 +139,21 @@ void HealthChecker::note_identity(const ProbeResult& result) {
   membership_->request(cluster::Change(change), [](const group::Outcome&) {});
 }
 
+void HealthChecker::note_address(const ProbeResult& result) {
+  using enum base::ErrorKind;
+  using Probe = AddressChoice::Probe;
+  const relay::BackendPlan* server = prober_.server_of(result.backend);
+  const base::ErrorKind kind = result.failure.kind;
+  const bool may_be_busy = result.undecided && kind == kNoAnswer;
+  const bool is_untried =
+      kind == kOutOfDescriptors || kind == kDoesNotResolve || kind == kDnsTimedOut;
+  if (server == nullptr || may_be_busy || is_untried) return;
+  const bool has_reply =
+      result.answered || (kind == kOther && !base::tells_of(result.failure.text, kConnectionReset));
+  const Probe without_reply = result.undecided ? Probe::kMissed : Probe::kFailed;
+  address_keeper_.on_probe(*server, has_reply ? Probe::kAnswered : without_reply);
+}
+
 bool HealthChecker::is_silenced() const {
   return io::FaultInjector::of(loop_)->table().silences_proxy();
 }
@@ -173,6 +188,7 @@ bool HealthChecker::is_silent_only_here(const ProbeResult& result) {
 void HealthChecker::on_probe(const ProbeResult& result) {
   if (is_silenced()) return;
   upcalls_.on_probe(result);  // first, because the result may change the map at once
+  note_address(result);
   if (result.order != 0) {
     const bool refused_only = result.backend >= kForeignBackend &&
                               result.failure.text.find("NOAUTH") != std::string::npos;
@@ -257,6 +273,8 @@ void HealthChecker::on_link_events(uint32_t worker, const std::vector<relay::Lin
         backend != nullptr && topology_.plan().pools[backend->pool]->follows_servers;
     if (event.kind != relay::LinkEvent::Kind::kMoved) prober_.hurry(event.backend);
     if (event.kind == relay::LinkEvent::Kind::kUp) continue;
+    if (backend != nullptr && event.kind != relay::LinkEvent::Kind::kLate)
+      address_keeper_.on_hint(*backend);
     if (follows) {
       if (event.kind != relay::LinkEvent::Kind::kLate) discoverer_.hint(pool);
     } else if (const auto serial = serial_of(event.backend); serial != cluster::BackendSerial{}) {

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "consensus/group/local_health.h"
+#include "proxy/control/discovery/io/address_keeper.h"
 #include "proxy/control/discovery/io/discoverer.h"
 #include "proxy/control/health/health.h"
 #include "proxy/control/health/io/prober.h"
@@ -36,6 +37,7 @@ struct HealthCheckerDependencies {
   const Topology& topology_;
   const Workers& workers_;
   Discoverer& discoverer_;
+  AddressKeeper& address_keeper_;
   const group::LocalHealth& local_health_;
 };
 
@@ -73,6 +75,7 @@ class HealthChecker final : public Component, HealthCheckerDependencies {
   bool is_silent_only_here(const ProbeResult& result);
   void on_probe(const ProbeResult& result);
   std::string run_id_for_map(const ProbeResult& result) const;
+  void note_address(const ProbeResult& result);
   void note_identity(const ProbeResult& result);
   void probe_soon(cluster::BackendId id);
   void notify_workers(cluster::BackendId id, relay::BackendNews news);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backends/io/resolved_addresses.h"
 #include "backends/link/link.h"
 #include "backends/memcached/handshake.h"
 #include "backends/redis/handshake.h"
@@ -111,6 +112,11 @@ Prober::Probe* Prober::find(cluster::BackendId id) const {
   return found != probes_.end() ? found->second : nullptr;
 }
 
+const relay::BackendPlan* Prober::server_of(cluster::BackendId id) const {
+  const Probe* probe = find(id);
+  return probe != nullptr ? probe->target.backend.get() : nullptr;
+}
+
 void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
   std::map<cluster::BackendId, Probe*> kept;
   for (const ProbeTarget& target : targets) {
@@ -185,6 +191,11 @@ void Prober::begin_round(Probe& probe) {
   probe.in_round = true;
   probe.began = common::monotonic_now();
   schedule(probe, probe.target.timeout, &Prober::on_round_expired);
+  const relay::BackendPlan& backend = *probe.target.backend;
+  if (probe.stream != nullptr && io::ResolvedAddresses::of_process().has_left(
+                                     backend.host, backend.port, probe.stream->peer_ip())) {
+    disconnect(probe);
+  }
   if (probe.asked != base::kNever) {
     if (probe.tcp_check != Probe::TcpCheck::kAccepted) tcp_check(probe);
     return;

@@ -63,6 +63,8 @@ class Prober : public io::Stream::Listener {
   /// Sets the backends to probe. Backends that stay keep their connections.
   void set_targets(const std::vector<ProbeTarget>& targets);
   bool has_target(cluster::BackendId id) const { return probes_.contains(id); }
+  /// Returns nullptr unless has_target().
+  const relay::BackendPlan* server_of(cluster::BackendId id) const;
   /// Starts one round now; its result carries `order`, which must not be 0. A round in progress
   /// ends as unanswered.
   void ask(cluster::BackendId id, uint64_t order, base::Duration timeout);
@@ -72,7 +74,7 @@ class Prober : public io::Stream::Listener {
   /// Treats the silence of a server that answers others as a broken link: closes the connection,
   /// reports kUnreachable, and fails each round until a reply comes.
   void give_up(cluster::BackendId id);
-  /// Resolves and reconnects in the next round. Reports kReplaced if another process answers.
+  /// Reconnects in the next round. Reports kReplaced if another process answers.
   void look_for_replacement(cluster::BackendId id);
   /// The loop must keep running until the handles are closed.
   void close();

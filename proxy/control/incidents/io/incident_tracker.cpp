@@ -14,6 +14,7 @@
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
 #include "proxy/control/apply/drift.h"
+#include "proxy/control/discovery/io/address_keeper.h"
 #include "proxy/control/fleet/io/fleet_monitor.h"
 #include "proxy/control/phrases.h"
 #include "proxy/control/plan/seed.h"
@@ -354,6 +355,7 @@ const IncidentList& IncidentTracker::fresh_incidents() {
       .config_file = config_file_,
       .admin_option = admin_option_,
       .now_ms = now_ms()};
+  situation.dns_problems.merge(std::map(from_.address_keeper.problems()));
   for (const auto& pool : situation.plan.pools) {
     if (pool == nullptr) continue;
     if (auto problem = problem_of(*pool, member_status))

@@ -34,6 +34,7 @@
 
 namespace quorate::control {
 
+class AddressKeeper;
 class FleetMonitor;
 class WorkloadMonitor;
 
@@ -47,6 +48,7 @@ class IncidentTracker final : public Component {
     const Topology& topology;
     const Discoverer& discoverer;
     const Resolver& resolver;
+    const AddressKeeper& address_keeper;
     QuorumController& quorum_controller;
     const ActiveFaults& faults;
     Timeline& timeline;

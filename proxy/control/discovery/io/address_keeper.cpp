@@ -1,0 +1,312 @@
+#include "proxy/control/discovery/io/address_keeper.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "backends/io/fault_injector.h"
+#include "backends/io/resolved_addresses.h"
+#include "backends/memcached/handshake.h"
+#include "backends/redis/handshake.h"
+#include "backends/redis/identity.h"
+#include "backends/tls/profile.h"
+#include "backends/wire/own_spelling.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/pacing.h"
+#include "consensus/base/text.h"
+#include "proxy/client/endpoints.h"
+#include "proxy/common/log.h"
+#include "proxy/config/dns_names.h"
+#include "proxy/config/host_pattern.h"
+#include "proxy/control/plan/server_plan.h"
+#include "proxy/control/timeline/io/cluster_time.h"
+#include "proxy/member/random.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr base::Duration kLookupIntervalInDoubt = std::chrono::milliseconds(200);
+/// Many names lengthen their interval, so that there are at most 100 routine lookups a second.
+constexpr base::Duration kTimePerLookup = std::chrono::milliseconds(10);
+/// Names that DNS does not answer must leave threads for the lookups of peers.
+constexpr size_t kMaxRunningLookups = 10;
+constexpr base::Duration kAddressCheckTimeout = std::chrono::seconds(2);
+constexpr base::Duration kAfterRefusedVote = std::chrono::seconds(1);
+/// The voters need a moment to agree.
+constexpr base::Duration kLastingDnsProblem = std::chrono::seconds(3);
+
+bool is_named(const relay::BackendPlan& server) {
+  return !server.is_placeholder() && config::has_dns_name(client::address_of(server));
+}
+
+/// These names mean each proxy's own host (RFC 6761).
+bool is_localhost_name(const std::string& host) {
+  const std::string name = "." + base::lower(host);
+  return name.ends_with(".localhost") || name.ends_with(".localhost.");
+}
+
+/// Returns true if a false server at `ip` would get no password that the file does not grant it.
+bool keeps_password(const relay::BackendPlan& server, const config::PoolSettings* pool,
+                    const std::string& ip) {
+  return server.password.empty() ||
+         (server.tls && server.tls.profile->options().verify == tls::Verify::kFull) ||
+         (pool != nullptr && config::matches_host(pool->password_hosts, ip));
+}
+
+}  // namespace
+
+// ---- The names.
+
+std::map<std::string, AddressKeeper::Use> AddressKeeper::find_uses() const {
+  std::map<std::string, Use> uses;
+  const relay::ServingPlan& plan = *topology_.plan_for_workers();
+  for (const auto& server : plan.backends) {
+    if (server == nullptr || !is_named(*server)) continue;
+    const relay::PoolPlan& pool = *plan.pools[server->pool];
+    const config::PoolSettings* own = settings_.find_pool(pool.name);
+    const base::Duration interval =
+        own != nullptr ? own->resolve_interval : config::PoolSettings().resolve_interval;
+    Use& use =
+        uses.try_emplace(client::address_of(*server).text(), Use{*server, pool.protocol, interval})
+            .first->second;
+    use.interval = std::min(use.interval, interval);
+    use.pools.insert(pool.name);
+    use.ids.push_back(server->id);
+  }
+  add_uses_of_map(uses);
+  return uses;
+}
+
+/// A voter also votes on the backends of pools that it does not serve.
+void AddressKeeper::add_uses_of_map(std::map<std::string, Use>& uses) const {
+  const cluster::ClusterMap& map = topology_.map();
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.state == cluster::BackendState::kRemoved) continue;
+    const cluster::Pool& pool = map.pools.at(backend.pool);
+    if (!topology_.backend_of(serial) && settings_.cluster.may_vote()) {
+      relay::BackendPlan server = server_plan(nullptr, backend.spec.address);
+      server.serial = serial;
+      if (!pool.is_plain_text) server.tls = client::unverified_tls();
+      if (is_named(server)) {
+        uses.try_emplace(backend.spec.address,
+                         Use{server, pool.spec.protocol, config::PoolSettings().resolve_interval});
+      }
+    }
+    const auto found = uses.find(backend.spec.address);
+    if (found == uses.end() || map.cluster_version < 4) continue;
+    Use& use = found->second;
+    if (settings_.cluster.grouped() && is_localhost_name(use.server.host)) continue;
+    if (use.resolution && *use.resolution != cluster::Resolution{}) continue;
+    use.resolution = backend.resolution;
+    use.run_id = backend.run_id;
+  }
+}
+
+/// A member can put any address into the map, and the table is the same for all pools.
+bool AddressKeeper::is_trusted(const Use& use, const std::string& ip) const {
+  if (!settings_.cluster.grouped()) return true;
+  const config::Address address{use.server.host, use.server.port};
+  const relay::ServingPlan& plan = *topology_.plan_for_workers();
+  const auto is_safe_for_backend = [&](cluster::BackendId id) {
+    const relay::BackendPlan& server = *plan.backends[id];
+    return keeps_password(server, settings_.find_pool(plan.pools[server.pool]->name), ip);
+  };
+  const auto is_safe_for_pool = [&](const config::PoolSettings& pool) {
+    return keeps_password(server_plan(&pool, address), &pool, ip);
+  };
+  return std::ranges::all_of(use.ids, is_safe_for_backend) &&
+         std::ranges::all_of(settings_.pools, is_safe_for_pool);
+}
+
+void AddressKeeper::on_plan() {
+  std::map<std::string, Use> uses = find_uses();
+  std::erase_if(names_, [&](const auto& entry) {
+    if (uses.contains(entry.first)) return false;
+    const relay::BackendPlan& server = entry.second.use.server;
+    async_client_.end(entry.second.check);
+    io::ResolvedAddresses::of_process().erase(server.host, server.port);
+    return true;
+  });
+  for (auto& [address, use] : uses) {
+    Name& name = names_[address];
+    name.use = std::move(use);
+    note_first_connection(name);
+    const cluster::Resolution agreed = name.use.resolution.value_or(cluster::Resolution());
+    name.choice.set_agreed({.ip = agreed.ip,
+                            .former_ip = agreed.former_ip,
+                            .run_id = name.use.run_id,
+                            .is_trusted = agreed.ip.empty() || is_trusted(name.use, agreed.ip),
+                            .votes = agreed.votes.size()});
+    publish(address, name);
+  }
+}
+
+AddressKeeper::Name* AddressKeeper::find(const std::string& address) {
+  const auto found = names_.find(address);
+  return found != names_.end() ? &found->second : nullptr;
+}
+
+void AddressKeeper::on_probe(const relay::BackendPlan& server, AddressChoice::Probe probe) {
+  if (names_.empty()) return;
+  const std::string address = client::address_of(server).text();
+  Name* name = find(address);
+  if (name == nullptr) return;
+  // A drill's fault would hit every address of the name.
+  if (io::FaultInjector::of(loop_)->fault_at(link::fault_address(server.host, server.port, "")))
+    return;
+  note_first_connection(*name);
+  name->choice.on_probe(probe);
+  publish(address, *name);
+}
+
+void AddressKeeper::on_hint(const relay::BackendPlan& server) {
+  if (Name* name = find(client::address_of(server).text())) name->choice.on_hint();
+}
+
+void AddressKeeper::on_tick(const Tick& tick) {
+  problems_.clear();
+  for (auto& [address, name] : names_) {
+    note_first_connection(name);
+    const auto problem = name.choice.problem();
+    name.problem_since = problem ? std::min(name.problem_since, tick.now) : base::kNever;
+    if (!problem || tick.now - name.problem_since < kLastingDnsProblem) continue;
+    for (const std::string& pool : name.use.pools) problems_[pool] = address + " " + *problem;
+  }
+  look_up_names(tick.now);
+  if (tick.now >= next_vote_) vote(tick.membership, tick.now);
+}
+
+void AddressKeeper::close() {
+  lookups_.close();
+  async_client_.close();
+}
+
+// ---- Lookups and checks.
+
+void AddressKeeper::look_up_names(base::Instant now) {
+  std::multimap<base::Instant, std::string> due;
+  for (const auto& [address, name] : names_) {
+    base::Duration interval = base::paced(name.use.interval, names_.size(), kTimePerLookup);
+    if (name.choice.is_in_doubt()) interval = std::min(interval, kLookupIntervalInDoubt);
+    const base::Instant time =
+        name.looked_up == base::Instant{} ? base::Instant{} : name.looked_up + interval;
+    if (!name.is_looking_up && time <= now) due.emplace(time, address);
+  }
+  for (const auto& entry : due) {
+    if (lookups_.running() >= kMaxRunningLookups) return;
+    Name& name = names_.at(entry.second);
+    name.looked_up = now;
+    name.is_looking_up = true;
+    lookups_.begin(name.use.server.host, [this, address = entry.second](const Lookup& lookup,
+                                                                        bool is_unknown_name) {
+      on_lookup(address, is_unknown_name ? Lookup(std::vector<std::string>()) : lookup);
+    });
+  }
+}
+
+void AddressKeeper::on_lookup(const std::string& address, const Lookup& lookup) {
+  Name* name = find(address);
+  if (name == nullptr) return;
+  name->is_looking_up = false;
+  note_first_connection(*name);
+  name->choice.on_lookup(lookup);
+  publish(address, *name);
+  const std::optional<std::string> ip = name->choice.next_check();
+  if (ip && !async_client_.is_open(name->check)) check(address, *name, *ip);
+}
+
+/// Any reply is an answer. This proxy's own DNS has named `ip`, so it may get the password.
+void AddressKeeper::check(const std::string& address, Name& name, const std::string& ip) {
+  relay::BackendPlan server = name.use.server;
+  server.tls.resolved_from = std::exchange(server.host, ip);
+  const bool is_redis = name.use.protocol == cluster::Protocol::kRedis;
+  const link::Flavor of_memcached =
+      name.checks_binary ? link::Flavor::kMemcachedBinary : link::Flavor::kMemcachedText;
+  const link::Flavor flavor = is_redis ? link::Flavor::kResp2 : of_memcached;
+  link::Greeting requests =
+      is_redis ? redis::greeting(flavor, {.user = server.user, .password = server.password})
+               : memcached::greeting(flavor, {});
+  if (is_redis) {
+    wire::append_command(requests.bytes, {wire::own_spelling("INFO"), "server"});
+    ++requests.replies;
+  }
+  // The connection ends before its name does.
+  const auto end = [this, address, &name, ip](const std::optional<std::string>& run_id) {
+    async_client_.end(name.check);
+    if (!run_id) name.checks_binary = member::random_number() % 2 == 0;
+    note_first_connection(name);
+    name.choice.on_check(ip, run_id);
+    publish(address, name);
+  };
+  name.check = async_client_.open(server, flavor, kAddressCheckTimeout,
+                                  [end](const base::Error&) { end(std::nullopt); });
+  async_client_.ask(name.check, requests.bytes, requests.replies,
+                    [end, is_redis](const client::AsyncClient::Replies& replies) {
+                      end(is_redis ? redis::read_identity(replies.back()).run_id : "");
+                    });
+}
+
+// ---- Moves.
+
+void AddressKeeper::note_first_connection(Name& name) {
+  if (!name.choice.address().empty()) return;
+  const relay::BackendPlan& server = name.use.server;
+  name.choice.on_connected(io::ResolvedAddresses::of_process().find(server.host, server.port).ip);
+}
+
+void AddressKeeper::publish(const std::string& address, Name& name) {
+  io::ResolvedAddresses& table = io::ResolvedAddresses::of_process();
+  const relay::BackendPlan& server = name.use.server;
+  std::string former;
+  table.set(server.host, server.port, {name.choice.address(), name.choice.must_be_listed()},
+            [&](const std::string& former_ip) {
+              former = former_ip;
+              // So no worker serves a client at the new address before it has left the old one.
+              for (const auto& worker : workers_) {
+                for (const cluster::BackendId id : name.use.ids)
+                  worker->take_backend_news(id, relay::BackendNews::kNewAddress);
+              }
+            });
+  if (!former.empty()) report_move(address, name, former);
+}
+
+void AddressKeeper::report_move(const std::string& address, const Name& name,
+                                const std::string& former_ip) {
+  const std::string& ip = name.choice.address();
+  for (const std::string& pool : name.use.pools) {
+    common::log_info("backend has a new address",
+                     {{"pool", pool}, {"backend", address}, {"from", former_ip}, {"to", ip}});
+    timeline_.add(
+        {.time_ms = cluster_time_ms(facts_),
+         .kind = EventKind::kAddressChanged,
+         .pool = pool,
+         .backend = address,
+         .text = fmt::format("{} of {} has moved from {} to {}", address, pool, former_ip, ip)});
+  }
+}
+
+void AddressKeeper::vote(member::Membership& membership, base::Instant now) {
+  if (settings_.cluster.grouped() && membership.session() == cluster::SessionId{}) return;
+  cluster::VoteForAddresses change{.voter = membership.session()};
+  for (const auto& [address, name] : names_) {
+    if (!name.use.resolution || change.votes.size() == cluster::VoteForAddresses::kMaxVotes)
+      continue;
+    const cluster::Resolution& agreed = *name.use.resolution;
+    const auto cast =
+        std::ranges::find(agreed.votes, change.voter, &cluster::Resolution::Vote::voter);
+    std::string ip = name.choice.vote();
+    if (ip != (cast != agreed.votes.end() ? cast->ip : ""))
+      change.votes.push_back({address, agreed.ip, std::move(ip)});
+  }
+  if (change.votes.empty() || cluster::validate(topology_.map(), change)) return;
+  next_vote_ = base::kNever;
+  membership.request(cluster::Change(change), [this, now](const group::Outcome& outcome) {
+    next_vote_ = std::holds_alternative<group::Done>(outcome) ? now : now + kAfterRefusedVote;
+  });
+}
+
+}  // namespace quorate::control
