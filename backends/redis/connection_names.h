@@ -25,6 +25,8 @@ inline constexpr std::string_view kCommandLineName = "q:cli";
 /// A sorted set in database 0. A member is a pool (cluster::fence_name_of), and its score is that
 /// pool's Pool::migration_fence.
 inline constexpr std::string_view kMigrationFenceKey = "~q:fence";
+/// A migration puts a large orphaned key together under this prefix, before clients see it.
+inline constexpr std::string_view kPartialKeyPrefix = "~q:partial:";
 
 /// Returns the name of a worker's connection: "q:proxy:WORKER:VIEW". `worker` must be random.
 std::string connection_name(uint64_t worker, uint32_t view);

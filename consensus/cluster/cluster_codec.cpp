@@ -178,7 +178,7 @@ struct Format {
   static void fields(auto& io, Is<MigrationProgress> auto& m) {
     io(m.keys_to_scan, m.keys_scanned, m.keys_copied, m.keys_deleted, m.round_ms, m.pause_ms,
        m.attempts, m.pauses, m.problem);
-    if (io.version() >= 4) io(m.saving);
+    if (io.version() >= 4) io(m.saving, m.client_data);
   }
   static void fields(auto& io, Is<Migration> auto& m) {
     io(m.id, m.epoch, m.state, m.runner, m.max_pause_ms, m.orphans, m.has_copies, m.other,

@@ -63,6 +63,7 @@ struct MigrationProgress {
   uint32_t pauses = 0;
   std::string problem{};  ///< why the migration does not advance; empty if it does
   std::string saving{};   ///< the address of the target whose save the runner waits for, or empty
+  std::string client_data{};  ///< belongs to `problem`; see base::Problem
 
   bool operator==(const MigrationProgress&) const = default;
 };

@@ -156,10 +156,13 @@ ClusterVersion version_needed(const SetMigrationState& change) {
   return change.lost_nodes.empty() ? 3 : 4;
 }
 ClusterVersion version_needed(const UpdateMigration& change) {
-  return change.progress.saving.empty() && !change.skips_saves ? 3 : 4;
+  return change.progress.saving.empty() && change.progress.client_data.empty() &&
+                 !change.skips_saves
+             ? 3
+             : 4;
 }
 ClusterVersion version_needed(const EndMigration& change) {
-  return change.progress.saving.empty() ? 3 : 4;
+  return change.progress.saving.empty() && change.progress.client_data.empty() ? 3 : 4;
 }
 
 ClusterVersion version_needed(const NoteLoss& change) {

@@ -86,7 +86,8 @@ void end_migration(ClusterMap& map, Pool& pool, bool leaves_keys) {
 }
 
 bool is_valid(const MigrationProgress& progress) {
-  return std::max(progress.problem.size(), progress.saving.size()) <= kMaxTextBytes &&
+  return std::max({progress.problem.size(), progress.saving.size(), progress.client_data.size()}) <=
+             kMaxTextBytes &&
          std::max({progress.keys_to_scan, progress.keys_scanned, progress.keys_copied,
                    progress.keys_deleted}) <= base::kMaxFieldNumber;
 }

@@ -209,8 +209,9 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
             ? keys_text(*comparison.compared - std::min(*comparison.compared, mirror.leased()))
             : "the keys";
     const bool has_leases = !pool.policies.lease_prefixes.empty() || mirror.leased() != 0;
+    const char* unchanged = mirror.has_feed() ? "the source has not changed since; " : "";
     report(options.skips_comparison
-               ? "the source has not changed since; the keys were not compared"
+               ? std::string(unchanged) + "the keys were not compared"
                : fmt::format("compared {}: pool {} equals {}{}",
                              compared + options.pattern.suffix(), pool.name, source.name,
                              has_leases ? ", but for lease_prefixes" : ""));

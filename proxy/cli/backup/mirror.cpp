@@ -32,8 +32,11 @@ Mirror::Mirror(const Endpoint& source, const PoolAccess& pool, const Options& op
     : access_(pool),
       pattern_(options.pattern),
       progress_(progress),
+      retry_policy_(retry_policy),
+      once_(std::nullopt, {.interruption = [] { return std::nullopt; }}),
       source_(source, retry_policy),
       pool_(pool.endpoint, retry_policy),
+      pool_for_parts_(pool.endpoint, once_),
       source_reader_(source, retry_policy),
       pool_reader_(pool.endpoint, retry_policy),
       feed_(source, keys::ChangeFeed::Side::kSource, options.backlog_bytes, "--backlog",
@@ -57,8 +60,27 @@ Mirror::Mirror(const Endpoint& source, const PoolAccess& pool, const Options& op
     for (uint32_t database = 0; database < shared; ++database) databases_.insert(database);
   }
   used_.insert(*databases_.begin());
+  is_source_a_pool_ = !info_field(source_.info("server"), "quorate_version").empty();
   survey();
-  feed_.catch_up();
+  try {
+    feed_.catch_up();
+  } catch (const Error& error) {
+    retry_policy.check();
+    if (!options.is_once) {
+      throw Error(
+          std::string(error.what()) + "; with --once, the server need not report its changes",
+          error.exit_code());
+    }
+    has_feed_ = false;
+    feed_.disconnect();
+    feed_.take_gap();
+    progress_.note(source.name +
+                   " does not report its changes, so no client may write to it during the import");
+  }
+}
+
+void Mirror::catch_up_with_source() {
+  if (has_feed_) feed_.catch_up();
 }
 
 bool Mirror::pool_has_keys() {
@@ -74,7 +96,7 @@ bool Mirror::pool_has_keys() {
 
 uint64_t Mirror::copy(bool may_have_other_keys) {
   const int64_t began_ms = unix_ms();
-  feed_.catch_up();
+  catch_up_with_source();
   take_gap();
   const uint64_t count = copy_all(may_have_other_keys);
   current_as_of_ms_ = began_ms;
@@ -102,7 +124,7 @@ void Mirror::follow(const std::function<void()>& tick) {
 }
 
 void Mirror::finish() {
-  current_as_of_ms_ = unix_ms();
+  if (has_feed_) current_as_of_ms_ = unix_ms();
   copy_round([] {});
   visit_streams([this](uint32_t database, const Words& keys) {
     copy_keys(database, differences(database, keys));
@@ -141,7 +163,7 @@ Comparison Mirror::compare(bool all) {
   } else {
     visit_streams(check);
   }
-  feed_.catch_up();
+  catch_up_with_source();
   result.gap = take_gap().value_or("");
   visit_changes(check);
   return result;
@@ -193,7 +215,7 @@ std::optional<std::string> Mirror::take_gap() {
 }
 
 void Mirror::copy_round(const std::function<void()>& tick) {
-  feed_.catch_up();
+  catch_up_with_source();
   const auto gap = take_gap();
   if (!gap) return copy_changes(tick);
   is_compared_ = false;
@@ -230,7 +252,7 @@ uint64_t Mirror::copy_keys(uint32_t database, Words keys) {
   }
   if (!deletes.empty()) pool_.write(target_of(database), deletes);
   std::erase_if(keys, [this](const std::string& key) { return access_.has_lease(key); });
-  source_reader_.read(database, keys, [&](const std::vector<Record>& records) {
+  const auto write = [&](const std::vector<Record>& records) {
     for (const Record& record : records) require_storable(access_, record);
     pool_.write(target_of(database), records);
     count += static_cast<uint64_t>(std::ranges::count_if(records, &Record::exists));
@@ -239,8 +261,37 @@ uint64_t Mirror::copy_keys(uint32_t database, Words keys) {
       if (is_compared_) pool_feed_.add(record.key);  // a write that is lost has no report
     }
     listen();
-  });
+  };
+  std::vector<keys::LargeKey> large;
+  source_reader_.read(database, keys, write, take_large_into(large));
+  for (const keys::LargeKey& one : large) count += copy_in_parts(database, one) ? 1 : 0;
   return count;
+}
+
+KeyReader::TakesLarge Mirror::take_large_into(std::vector<keys::LargeKey>& taken) const {
+  return [this, &taken](const keys::LargeKey& large) {
+    // A pool refuses GETRANGE for a compressed or encrypted string.
+    if (!takes_parts(access_, large) || (is_source_a_pool_ && large.type == "string")) return false;
+    taken.push_back(large);
+    return true;
+  };
+}
+
+bool Mirror::copy_in_parts(uint32_t database, const keys::LargeKey& large) {
+  using enum KeyReader::Reading;
+  KeyReader::Reading reading = kChanged;
+  retry_policy_.run([&] {
+    reading = source_reader_.read_in_parts(database, large, [&](const Record& part) {
+      pool_for_parts_.write(target_of(database), {&part, 1});
+      listen();
+    });
+  });
+  if (large.type == "stream") streams_.add(database, large.key);
+  if (is_compared_) pool_feed_.add(large.key);
+  if (reading == kChanged && !has_feed_)
+    throw Error(named_key(large.key) + " has changed during its copy; stop the writers");
+  if (reading == kChanged) feed_.add(large.key);
+  return reading == kComplete;
 }
 
 void Mirror::copy_changes(const std::function<void()>& tick) {
@@ -320,7 +371,8 @@ void Mirror::listen() {
 Words Mirror::differences(uint32_t database, Words keys) {
   std::erase_if(keys, [this](const std::string& key) { return access_.has_lease(key); });
   Words different;
-  source_reader_.read(database, keys, [&](const std::vector<Record>& originals) {
+  const auto slack_ms = [this] { return source_reader_.slack_ms() + pool_reader_.slack_ms(); };
+  const auto compare_records = [&](const std::vector<Record>& originals) {
     Words names;
     std::map<std::string_view, const Record*> by_key;
     for (const Record& original : originals) {
@@ -328,13 +380,24 @@ Words Mirror::differences(uint32_t database, Words keys) {
       by_key[original.key] = &original;
     }
     pool_reader_.read(target_of(database), names, [&](const std::vector<Record>& copies) {
-      const int64_t slack_ms = source_reader_.slack_ms() + pool_reader_.slack_ms();
       for (const Record& one : copies) {
-        if (!are_alike(*by_key.at(one.key), one, slack_ms)) different.push_back(one.key);
+        if (!are_alike(*by_key.at(one.key), one, slack_ms())) different.push_back(one.key);
       }
     });
     listen();
-  });
+  };
+  std::vector<keys::LargeKey> large;
+  source_reader_.read(database, keys, compare_records, take_large_into(large));
+  for (const keys::LargeKey& one : large) {
+    // Fields that expire soon could be gone between the two readings.
+    constexpr int64_t kSoonMs = 600'000;
+    const int64_t horizon_ms = unix_ms() + kSoonMs;
+    const auto tick = [this] { listen(); };
+    const auto original = source_reader_.digest_of(database, one, tick, horizon_ms);
+    const auto copy = pool_reader_.digest_of(target_of(database), one, tick, horizon_ms);
+    if (!original || !copy || !are_alike(*original, *copy, slack_ms()))
+      different.push_back(one.key);
+  }
   return different;
 }
 
@@ -393,7 +456,7 @@ void Mirror::keep_differences(uint32_t database, const Words& keys) {
   std::erase_if(different, comes_later);
   different = differences(database, different);
   if (different.empty()) return;
-  feed_.catch_up();
+  catch_up_with_source();
   std::erase_if(different, comes_later);
   differing_ += different.size();
   for (std::string& key : different) pool_feed_.add(std::move(key));

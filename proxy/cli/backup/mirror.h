@@ -9,6 +9,9 @@
 // was equal when it was last compared, or is in one of the feeds, or is a stream. The last
 // comparison reads only these. After a gap in either feed, every key is compared again.
 //
+// A large key is copied in parts, and compared by its digest. If a write tears the copy, the feed
+// has the key. Without a feed, which only --once allows, only the comparison finds changes.
+//
 // A key under the pool's lease_prefixes is neither copied nor compared. The mirror deletes it in
 // the pool instead, at first and after each change, so the pool keeps no older value.
 //
@@ -22,6 +25,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "consensus/base/time.h"
 #include "proxy/cli/backup/commands.h"
@@ -59,6 +63,8 @@ class Mirror {
   /// is not known to be equal.
   Comparison compare(bool all);
 
+  /// Returns false if the source does not report its changes.
+  bool has_feed() const { return has_feed_; }
   /// Returns when the last finished round began, in milliseconds since 1970.
   int64_t current_as_of_ms() const { return current_as_of_ms_; }
   uint64_t changes() const { return changes_; }
@@ -84,6 +90,10 @@ class Mirror {
   void copy_round(const std::function<void()>& tick);
   uint64_t copy_all(bool may_have_other_keys);
   uint64_t copy_keys(uint32_t database, Words keys);
+  /// Returns a function that adds to `taken` the large keys that both sides can handle in parts.
+  KeyReader::TakesLarge take_large_into(std::vector<keys::LargeKey>& taken) const;
+  /// Returns false if the key is gone, or must be copied again.
+  bool copy_in_parts(uint32_t database, const keys::LargeKey& large);
   void copy_changes(const std::function<void()>& tick);
   void visit_source(const Visit& visit);
   void visit_streams(const Visit& visit);
@@ -94,6 +104,7 @@ class Mirror {
   void visit_pool_changes(const Visit& visit);
   void visit_in_each_database(const Words& keys, const Visit& visit);
   void listen();
+  void catch_up_with_source();
   Words differences(uint32_t database, Words keys);
 
   /// Afterwards the pool's feed has all changes so far, or is_compared() is false.
@@ -107,8 +118,11 @@ class Mirror {
   const PoolAccess access_;
   const KeyPattern pattern_;
   Progress& progress_;
+  RetryPolicy& retry_policy_;
+  RetryPolicy once_;
   Keyspace source_;
   Keyspace pool_;
+  Keyspace pool_for_parts_;  // repeats nothing, because a part must not be written twice
   KeyReader source_reader_;
   KeyReader pool_reader_;
   keys::ChangeFeed feed_;
@@ -116,6 +130,8 @@ class Mirror {
   keys::StreamNames streams_;
   std::optional<uint32_t> only_database_;
   bool pool_can_swap_;
+  bool is_source_a_pool_ = false;
+  bool has_feed_ = true;
   std::set<uint32_t> databases_;  // of the source, as far as the pool has them
   std::set<uint32_t> used_;       // those in which either side may have keys
   std::set<uint32_t> unmatched_;  // those that the pool lacks, and in which no key matches

@@ -131,6 +131,7 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
   for (const auto& rule : access.rules) access.policies_by_pool[rule.second] = {};
   for (const admin::PoolReply& one : status.pools) {
     access.policies_by_pool[one.name] = policies_in(one.policies.value_or(admin::PoliciesReply()));
+    if (one.replication) access.quorum_pools.insert(one.name);
     if (one.settings.consistency == cluster::Consistency::kByzantine)
       access.byzantine_pools.insert(one.name);
     const bool gets_keys = &one == &pool || std::ranges::count(pool.prefixes, one.name,

@@ -44,6 +44,7 @@ struct PoolAccess {
   admin::PoliciesReply policies;
   bool has_rollout = false;  ///< the policies are those of a cluster, and not of the proxy's file
   std::map<std::string, cluster::KeyPolicies> policies_by_pool;
+  std::set<std::string> quorum_pools;
   std::set<std::string> byzantine_pools;
   /// This pool and those that its rules name, as far as `pool save` works for them.
   std::set<std::string> saving_pools;

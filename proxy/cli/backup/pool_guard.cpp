@@ -141,6 +141,17 @@ void require_same_policies(const PoolAccess& before, const PoolAccess& after) {
   throw Error("the encryption or compression of pool " + before.name + " has changed meanwhile");
 }
 
+bool takes_parts(const PoolAccess& pool, const keys::LargeKey& large) {
+  const std::string& holder = pool.holder_of(large.key);
+  if (pool.byzantine_pools.contains(holder)) return false;
+  // A quorum pool copies a whole stream for each XCLAIM, and HSCAN returns a whole hash there.
+  const bool is_quorum = pool.quorum_pools.contains(holder);
+  const cluster::KeyPolicy policy = pool.policies_for(large.key).of(large.key);
+  if (large.type == "string") return !is_quorum && !policy;
+  if (large.type == "hash") return !is_quorum || !policy;
+  return !policy.encrypt && (large.type != "stream" || !is_quorum);
+}
+
 void require_storable(const PoolAccess& pool, const Record& record) {
   const std::string& key = record.key;
   if (!record.exists()) return;

@@ -40,5 +40,7 @@ void require_same_policies(const PoolAccess& before, const PoolAccess& after);
 /// Throws for a record that the pool would refuse: encryption and a byzantine pool take only
 /// strings, and the latter only small ones.
 void require_storable(const PoolAccess& pool, const Record& record);
+/// Returns true if the pool can write and read the key in parts.
+bool takes_parts(const PoolAccess& pool, const keys::LargeKey& large);
 
 }  // namespace quorate::backup

@@ -7,24 +7,56 @@
 
 namespace quorate::keys {
 
+namespace {
+
+uint64_t memory_usage_in(const RespTree& reply) {
+  return static_cast<uint64_t>(std::clamp<int64_t>(reply.integer, 0, int64_t{1} << 48));
+}
+
+}  // namespace
+
+std::string usage_kind_at(Keyspace& server) {
+  const bool is_lfu = info_field(server.info("memory"), "maxmemory_policy").ends_with("lfu");
+  const char* kind = is_lfu ? "FREQ" : "IDLETIME";
+  return server.ask(0, {"OBJECT", kind, "~q:0"}).is_error() ? "" : kind;
+}
+
 std::vector<KeyFacts> describe_keys(Keyspace& server, uint32_t database, Words keys,
-                                    bool is_exact) {
+                                    const std::string& usage_kind) {
+  const size_t step = usage_kind.empty() ? 2 : 3;
   std::string requests;
   for (const std::string& key : keys) {
     wire::append_command(requests, {"TYPE", key});
-    wire::append_command(requests, {"MEMORY", "USAGE", key, "SAMPLES", is_exact ? "0" : "5"});
+    wire::append_command(requests, {"MEMORY", "USAGE", key});
+    if (!usage_kind.empty()) wire::append_command(requests, {"OBJECT", usage_kind, key});
   }
-  const std::vector<RespTree> replies = server.ask_all(database, requests, 2 * keys.size());
+  // OBJECT fails if the server's eviction policy has changed. The keys then move without it.
+  const std::vector<RespTree> replies =
+      server.ask_all(database, requests, step * keys.size(), !usage_kind.empty());
+  if (std::ranges::any_of(replies, [](const RespTree& one) { return one.is_error(); }))
+    return describe_keys(server, database, std::move(keys));
   std::vector<KeyFacts> facts;
   facts.reserve(keys.size());
   for (size_t i = 0; i < keys.size(); ++i) {
-    const RespTree& type = replies[2 * i];
-    const int64_t bytes = replies[2 * i + 1].integer;
-    facts.push_back({std::move(keys[i]), type.text != "none", type.text == "stream",
-                     type.text == "hash",
-                     static_cast<uint64_t>(std::clamp<int64_t>(bytes, 0, int64_t{1} << 48))});
+    const std::string& type = replies[step * i].text;
+    facts.push_back(
+        {std::move(keys[i]), type != "none", type, memory_usage_in(replies[step * i + 1])});
+    if (!usage_kind.empty() && replies[step * i + 2].kind == RespTree::Kind::kInteger)
+      facts.back().usage = {usage_kind, replies[step * i + 2].text};
   }
   return facts;
+}
+
+void measure_keys(Keyspace& server, uint32_t database, std::span<KeyFacts> keys) {
+  std::string requests;
+  std::vector<KeyFacts*> asked;
+  for (KeyFacts& one : keys) {
+    if (!one.exists || one.type == "string") continue;
+    wire::append_command(requests, {"MEMORY", "USAGE", one.key, "SAMPLES", "0"});
+    asked.push_back(&one);
+  }
+  const std::vector<RespTree> replies = server.ask_all(database, requests, asked.size());
+  for (size_t i = 0; i < asked.size(); ++i) asked[i]->bytes = memory_usage_in(replies[i]);
 }
 
 std::vector<Record> dump_records(Keyspace& server, uint32_t database,
@@ -47,6 +79,7 @@ std::vector<Record> dump_records(Keyspace& server, uint32_t database,
         "RESTORE", record.key, std::to_string(expiry < 0 ? 0 : std::max<int64_t>(expiry, 1))});
     words.push_back(std::move(dump.text));
     if (expiry >= 0 && has_exact_expiry) words.emplace_back("ABSTTL");
+    words.insert(words.end(), keys[i].usage.begin(), keys[i].usage.end());
     words.emplace_back("REPLACE");
   }
   return records;

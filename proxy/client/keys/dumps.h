@@ -14,14 +14,21 @@ namespace quorate::keys {
 struct KeyFacts {
   std::string key;
   bool exists = false;
-  bool is_stream = false;
-  bool is_hash = false;
+  std::string type{};
   uint64_t bytes = 0;  ///< in the server's memory
+  Words usage{};       ///< the arguments of RESTORE for its frequency or its idle time, or none
 };
 
-/// Returns the facts of each key, in their order. With `is_exact`, the server measures each element
-/// of a collection, and not only a sample.
-std::vector<KeyFacts> describe_keys(Keyspace& server, uint32_t database, Words keys, bool is_exact);
+/// Returns what the server's eviction policy knows about a key: "FREQ" or "IDLETIME". Returns "" if
+/// the server does not tell.
+std::string usage_kind_at(Keyspace& server);
+
+/// Returns the facts of each key, in their order. The size of a collection is estimated from a few
+/// elements. No command counts as a use of the key. `usage_kind` comes from usage_kind_at().
+std::vector<KeyFacts> describe_keys(Keyspace& server, uint32_t database, Words keys,
+                                    const std::string& usage_kind = {});
+/// Makes the sizes exact. The server visits each element, so the keys should be small together.
+void measure_keys(Keyspace& server, uint32_t database, std::span<KeyFacts> keys);
 
 /// Returns a record for each key. A key that changes meanwhile may get its old value with its new
 /// expiry. `has_exact_expiry`: the server has PEXPIRETIME.

@@ -37,6 +37,24 @@ void add_expiries_of_fields(const std::vector<int64_t>& times, Record& hash) {
   std::ranges::move(added, std::back_inserter(hash.commands));
 }
 
+/// Works like add_expiries_of_fields(), but removes the fields that have gone. So a hash without
+/// expiries needs no command that an older server lacks.
+void add_expiries_to_part(const std::vector<int64_t>& times, Record& part) {
+  RespTree pairs;
+  std::vector<int64_t> kept;
+  size_t next = 0;
+  for (Words& words : std::exchange(part.commands, {})) {
+    for (size_t i = 2; i < words.size(); i += 2) {
+      if (times[next++] < -1) continue;
+      kept.push_back(times[next - 1]);
+      pairs.elements.push_back({.text = std::move(words[i])});
+      pairs.elements.push_back({.text = std::move(words[i + 1])});
+    }
+  }
+  add_collection("hash", std::move(pairs), part);  // the fields are sorted, and stay in their order
+  add_expiries_of_fields(kept, part);
+}
+
 }  // namespace
 
 void KeyReader::begin(uint32_t database, const Words& keys, const Words& types) {
@@ -56,7 +74,7 @@ void KeyReader::begin(uint32_t database, const Words& keys, const Words& types) 
   if (is_asked_) retry_policy_.run([this] { ask_values(first_within(left_, kBytesUnderWay)); });
 }
 
-void KeyReader::finish(const Sink& sink) {
+void KeyReader::finish(const Sink& sink, const TakesLarge& takes_large) {
   const auto forget_done = [this] {
     std::erase_if(left_, [](const Wanted& one) { return one.is_done; });
   };
@@ -67,6 +85,10 @@ void KeyReader::finish(const Sink& sink) {
       const uint64_t room = std::exchange(has_failed, true) ? 0 : kBytesUnderWay;
       forget_done();
       describe(left_);
+      std::erase_if(left_, [&](const Wanted& one) {
+        return takes_large && one.weight > kLargeKeyBytes && has_parts(one.type) &&
+               takes_large({one.key, one.type});
+      });
       for (std::span<Wanted> rest = left_; !rest.empty();) {
         const std::span<Wanted> keys = first_within(rest, room);
         fetch(keys, sink);
@@ -74,6 +96,59 @@ void KeyReader::finish(const Sink& sink) {
       }
     });
   }
+}
+
+RespTree KeyReader::ask_for_part(uint32_t database, const Words& command, const std::string& key) {
+  RespTree reply;
+  server_.use(database);
+  try {
+    retry_policy_.run([&] { reply = server_.ask(command); });
+  } catch (const Error&) {
+    server_.disconnect();  // the rest of a large reply may be unread
+    throw;
+  }
+  if (reply.is_error() && !shows_change(reply)) server_.refuse(reply.text, named_key(key));
+  return reply;
+}
+
+KeyReader::Reading KeyReader::read_in_parts(uint32_t database, const LargeKey& large,
+                                            const PartSink& sink) {
+  const std::string& key = large.key;
+  Record deletion{key};
+  sink(deletion);
+  const bool is_complete = read_parts(
+      large, [&](const Words& command) { return ask_for_part(database, command, key); },
+      [&](Record& part) {
+        if (has_field_expiries_ && large.type == "hash") {
+          side_.use(database);
+          retry_policy_.run([&] { add_expiries_to_part(ask_field_expiries({&part, 1})[0], part); });
+        }
+        if (part.exists()) sink(part);
+      });
+  int64_t expires_ms = -1;
+  server_.use(database);
+  retry_policy_.run([&] {
+    std::vector<Words> commands;
+    ask_expiry(key, commands);
+    server_.send(commands);
+    expires_ms = receive_expiry(key);
+  });
+  Record last{key};
+  if (is_complete && expires_ms >= 0)
+    last = {key, {{"PEXPIREAT", key, std::to_string(expires_ms)}}, expires_ms};
+  if (!is_complete || expires_ms != -1) sink(last);
+  if (expires_ms < -1) return Reading::kGone;
+  return is_complete ? Reading::kComplete : Reading::kChanged;
+}
+
+std::optional<Digest> KeyReader::digest_of(uint32_t database, const LargeKey& large,
+                                           const std::function<void()>& tick, int64_t horizon_ms) {
+  Digest digest;
+  const Reading reading = read_in_parts(database, large, [&](const Record& part) {
+    digest.add(part, horizon_ms);
+    tick();
+  });
+  return reading == Reading::kComplete ? std::optional(digest) : std::nullopt;
 }
 
 std::span<KeyReader::Wanted> KeyReader::first_within(std::span<Wanted> keys, uint64_t room) {
@@ -111,7 +186,7 @@ void KeyReader::describe(std::span<Wanted> all) {
     if (wanted.type == "none") continue;
     commands.push_back(command_to_measure(wanted.type, wanted.key));
     if (wanted.type != "string" && has_memory_usage_) {
-      commands.push_back({"MEMORY", "USAGE", wanted.key});
+      commands.push_back({"MEMORY", "USAGE", wanted.key, "SAMPLES", "100"});
     }
   }
   server_.send(commands);
@@ -124,8 +199,8 @@ void KeyReader::describe(std::span<Wanted> all) {
     wanted.weight *= kBytesPerElement;
     if (!has_memory_usage_) continue;
     // A few elements may be large. Replies that pile up would make a server evict keys.
-    wanted.weight =
-        std::max<uint64_t>(wanted.weight, static_cast<uint32_t>(server_.receive().integer));
+    const int64_t bytes = std::clamp<int64_t>(server_.receive().integer, 0, UINT32_MAX);
+    wanted.weight = std::max(wanted.weight, static_cast<uint64_t>(bytes));
   }
 }
 
@@ -260,8 +335,7 @@ void KeyReader::add_field_expiries(std::vector<Record>& records, std::vector<Wan
   }
 }
 
-std::vector<std::vector<int64_t>> KeyReader::ask_field_expiries(
-    const std::vector<Record>& records) {
+std::vector<std::vector<int64_t>> KeyReader::ask_field_expiries(std::span<const Record> records) {
   std::vector<Words> questions;
   std::vector<size_t> hashes;
   for (size_t i = 0; i < records.size(); ++i) {

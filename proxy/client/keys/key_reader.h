@@ -5,7 +5,8 @@
 // Each read of a quorum pool asks several servers. So there, a transaction gets value and expiry in
 // one read, and a key that the listing has found small needs only that pipeline.
 //
-// The sizes limit the replies that are under way. The reader holds a few MiB and one value.
+// The sizes limit the replies that are under way. The reader holds a few MiB and one value. A
+// caller that learns of changes can read a large key in parts instead (key_parts.h).
 #pragma once
 
 #include <cstdint>
@@ -16,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "proxy/client/keys/key_parts.h"
 #include "proxy/client/keys/record.h"
 #include "proxy/client/keys/retry_policy.h"
 #include "proxy/client/keys/server.h"
@@ -25,6 +27,9 @@ namespace quorate::keys {
 class KeyReader {
  public:
   using Sink = std::function<void(std::vector<Record>&)>;
+  /// Returns true if the caller will read the key in parts.
+  using TakesLarge = std::function<bool(const LargeKey&)>;
+  enum class Reading : uint8_t { kComplete, kGone, kChanged };
 
   KeyReader(const Endpoint& endpoint, RetryPolicy& retry_policy)
       : server_(endpoint),
@@ -36,16 +41,25 @@ class KeyReader {
     if (!endpoint.is_quorum || endpoint.is_byzantine) uses_transactions_ = false;
   }
 
-  /// Passes one record for each key to `sink`, also for a key that does not exist.
-  void read(uint32_t database, const Words& keys, const Sink& sink) {
+  /// Passes one record for each key to `sink`, also for a key that does not exist. Leaves out the
+  /// keys for which `takes_large` returns true.
+  void read(uint32_t database, const Words& keys, const Sink& sink,
+            const TakesLarge& takes_large = {}) {
     begin(database, keys, {});
-    finish(sink);
+    finish(sink, takes_large);
   }
+  /// The first part deletes the key, and the last one has its expiry. Unless the reading is
+  /// complete, the last part deletes the key again. The sink may use this reader.
+  Reading read_in_parts(uint32_t database, const LargeKey& large, const PartSink& sink);
+  /// Returns nullopt unless the reading is complete. Calls `tick` after each part. See
+  /// Digest::add().
+  std::optional<Digest> digest_of(uint32_t database, const LargeKey& large,
+                                  const std::function<void()>& tick, int64_t horizon_ms = 0);
   /// The two halves of read(). `types` is empty, or comes from Keyspace::scan_with_types(). A type
   /// may be out of date. If all types are known, the pool reads values before finish() is called.
   /// begin() discards unfinished keys. The sink must not use this reader.
   void begin(uint32_t database, const Words& keys, const Words& types);
-  void finish(const Sink& sink);
+  void finish(const Sink& sink, const TakesLarge& takes_large = {});
   /// Returns how much two readings of one expiry may differ.
   int64_t slack_ms() const { return has_exact_expiry_ ? 0 : 1000; }
 
@@ -80,10 +94,11 @@ class KeyReader {
   void ask_expiry(const std::string& key, std::vector<Words>& commands) const;
   /// Returns the time in milliseconds, -1 for never, or -2 if the key does not exist.
   int64_t receive_expiry(const std::string& key);
+  RespTree ask_for_part(uint32_t database, const Words& command, const std::string& key);
   /// Removes the hashes that must be read again, each from both lists.
   void add_field_expiries(std::vector<Record>& records, std::vector<Wanted*>& owners);
   /// Returns the expiry of each field of each record, in the form of receive_expiry(), or none.
-  std::vector<std::vector<int64_t>> ask_field_expiries(const std::vector<Record>& records);
+  std::vector<std::vector<int64_t>> ask_field_expiries(std::span<const Record> records);
 
   Server server_;
   Server side_;  // asks about fields while replies wait on server_

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <random>
 #include <utility>
 
 #include "backends/redis/info.h"
@@ -11,6 +12,27 @@
 #include "proxy/client/keys/listing.h"
 
 namespace quorate::keys {
+
+namespace {
+
+bool adds_negative_zero(const Words& command) {
+  for (size_t i = 2; command.front() == "ZADD" && i < command.size(); i += 2) {
+    if (command[i] == "-0") return true;
+  }
+  return false;
+}
+
+/// The compact encoding of a sorted set stores -0 as 0. A long member makes the server give that
+/// encoding up, also after the member is removed again.
+const std::string& long_member() {
+  static const std::string member = [] {
+    std::random_device random;
+    return std::string(4096, '~') + std::to_string(random()) + std::to_string(random());
+  }();
+  return member;
+}
+
+}  // namespace
 
 RespTree Keyspace::ask(uint32_t database, const Words& command) {
   RespTree reply;
@@ -175,8 +197,13 @@ void Keyspace::write_once(std::span<const Record> records) {
     if (senders.size() >= kMaxCommands || bytes.size() >= kMaxBytes) flush();
   };
   for (const Record& record : records) {
-    if (!record.exists()) add(record, {"DEL", record.key});
-    for (const Words& words : record.commands) add(record, words);
+    if (!record.exists()) add(record, {"UNLINK", record.key});
+    for (const Words& words : record.commands) {
+      const bool needs_long_member = adds_negative_zero(words);
+      if (needs_long_member) add(record, {"ZADD", record.key, "0", long_member()});
+      add(record, words);
+      if (needs_long_member) add(record, {"ZREM", record.key, long_member()});
+    }
   }
   flush();
 }

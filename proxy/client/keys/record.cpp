@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
+#include <initializer_list>
 #include <map>
+#include <span>
 #include <string>
 #include <string_view>
 #include <system_error>
@@ -16,6 +19,7 @@
 #include "backends/codec/value_codec.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "consensus/ring/hash.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/client/keys/input.h"
 
@@ -26,18 +30,6 @@ namespace {
 using Element = std::pair<std::string, std::string>;
 
 // The commands that make a stream, with its ids, groups, consumers and pending entries. Pure.
-
-using EntryId = std::pair<uint64_t, uint64_t>;
-
-EntryId entry_id(std::string_view text) {
-  const size_t dash = text.find('-');
-  const auto time = base::parse_integer<uint64_t>(text.substr(0, dash));
-  const auto sequence = base::parse_integer<uint64_t>(text.substr(dash + 1));
-  if (!time || !sequence)
-    throw Error("\"" + printable(text) + "\" is not the id of an entry",
-                "a stream has an entry without a valid id");
-  return {*time, *sequence};
-}
 
 void add_group(RespTree& group, Record& record) {
   constexpr size_t kMaxClaims = 1000;
@@ -102,19 +94,7 @@ void add_stream_commands(RespTree& stream, Record& record) {
   for (auto& entry : entries) record.commands.push_back(std::move(entry.second));
   for (RespTree& group : field(stream, "groups").elements) add_group(group, record);
   for (Words& removal : removals) record.commands.push_back(std::move(removal));
-  Words last = {"XSETID", key, field(stream, "last-generated-id").text};
-  if (const RespTree* added = stream.find("entries-added")) {
-    last.insert(last.end(), {"ENTRIESADDED", added->text, "MAXDELETEDID",
-                             field(stream, "max-deleted-entry-id").text});
-  }
-  record.commands.push_back(std::move(last));
-  // This comes last, because Redis 8 limits the number to that of the entries that were added.
-  for (RespTree& group : field(stream, "groups").elements) {
-    const RespTree* read = group.find("entries-read");
-    if (read == nullptr || read->text.empty()) continue;
-    record.commands.push_back({"XGROUP", "SETID", key, field(group, "name").text,
-                               field(group, "last-delivered-id").text, "ENTRIESREAD", read->text});
-  }
+  add_stream_counters(stream, record);
 }
 
 /// Returns the shortest text of a score. The versions of Redis print a score differently.
@@ -125,40 +105,6 @@ std::string shortest_score(const std::string& score) {
   }
   std::array<char, 32> text{};
   return {text.data(), std::to_chars(text.data(), text.data() + text.size(), value).ptr};
-}
-
-void add_collection(std::string_view type, RespTree value, Record& record) {
-  // A quorum pool takes about 7,900 arguments in a command.
-  constexpr size_t kMaxWords = 2000;
-  constexpr size_t kMaxBytes = size_t{256} << 10;
-  const bool has_pairs = type == "hash" || type == "zset";
-  std::vector<Element> elements;
-  for (size_t i = 0; i < value.elements.size(); i += has_pairs ? 2 : 1) {
-    elements.emplace_back(std::move(element(value, i).text),
-                          has_pairs ? std::move(element(value, i + 1).text) : std::string());
-  }
-  value = {};
-  if (type == "hash" || type == "set") std::sort(elements.begin(), elements.end());
-  const char* verb = type == "hash"   ? "HSET"
-                     : type == "zset" ? "ZADD"
-                     : type == "set"  ? "SADD"
-                                      : "RPUSH";
-  size_t bytes = kMaxBytes;
-  for (auto& [first, second] : elements) {
-    if (bytes >= kMaxBytes || record.commands.back().size() >= kMaxWords) {
-      record.commands.push_back({verb, record.key});
-      bytes = 0;
-    }
-    bytes += first.size() + std::max(second.size(), codec::decompression_work(second));
-    Words& words = record.commands.back();
-    if (type == "zset") words.push_back(shortest_score(second));
-    words.push_back(std::move(first));
-    if (type == "hash") words.push_back(std::move(second));
-  }
-}
-
-bool is_collection(std::string_view type) {
-  return type == "hash" || type == "list" || type == "set" || type == "zset";
 }
 
 bool are_commands_alike(const Words& one, const Words& other) {
@@ -198,7 +144,101 @@ auto lasting_fields(const Record& hash, int64_t now_ms) {
   return fields;
 }
 
+uint64_t hash_of_words(const auto& words, uint64_t seed = 0) {
+  for (const std::string_view word : words)
+    seed = ring::hash_of(ring::HashKind::kXxh3, word) ^ std::rotl(seed * 0x9e3779b97f4a7c15, 31);
+  return seed;
+}
+
 }  // namespace
+
+EntryId entry_id(std::string_view text) {
+  const size_t dash = text.find('-');
+  const auto time = base::parse_integer<uint64_t>(text.substr(0, dash));
+  const auto sequence = base::parse_integer<uint64_t>(text.substr(dash + 1));
+  if (!time || !sequence)
+    throw Error("\"" + printable(text) + "\" is not the id of an entry",
+                "a stream has an entry without a valid id");
+  return {*time, *sequence};
+}
+
+void add_stream_counters(RespTree& stream, Record& record) {
+  const std::string& key = record.key;
+  Words last = {"XSETID", key, field(stream, "last-generated-id").text};
+  if (const RespTree* added = stream.find("entries-added")) {
+    last.insert(last.end(), {"ENTRIESADDED", added->text, "MAXDELETEDID",
+                             field(stream, "max-deleted-entry-id").text});
+  }
+  record.commands.push_back(std::move(last));
+  // This comes last, because Redis 8 limits the number to that of the entries that were added.
+  for (RespTree& group : field(stream, "groups").elements) {
+    const RespTree* read = group.find("entries-read");
+    if (read == nullptr || read->text.empty()) continue;
+    record.commands.push_back({"XGROUP", "SETID", key, field(group, "name").text,
+                               field(group, "last-delivered-id").text, "ENTRIESREAD", read->text});
+  }
+}
+
+void add_collection(std::string_view type, RespTree value, Record& record) {
+  // A quorum pool takes about 7,900 arguments in a command.
+  constexpr size_t kMaxWords = 2000;
+  constexpr size_t kMaxBytes = size_t{256} << 10;
+  const bool has_pairs = type == "hash" || type == "zset";
+  std::vector<Element> elements;
+  for (size_t i = 0; i < value.elements.size(); i += has_pairs ? 2 : 1) {
+    elements.emplace_back(std::move(element(value, i).text),
+                          has_pairs ? std::move(element(value, i + 1).text) : std::string());
+  }
+  value = {};
+  if (type == "hash" || type == "set") std::sort(elements.begin(), elements.end());
+  const char* verb = type == "hash"   ? "HSET"
+                     : type == "zset" ? "ZADD"
+                     : type == "set"  ? "SADD"
+                                      : "RPUSH";
+  size_t bytes = kMaxBytes;
+  for (auto& [first, second] : elements) {
+    if (bytes >= kMaxBytes || record.commands.back().size() >= kMaxWords) {
+      record.commands.push_back({verb, record.key});
+      bytes = 0;
+    }
+    bytes += first.size() + std::max(second.size(), codec::decompression_work(second));
+    Words& words = record.commands.back();
+    if (type == "zset") words.push_back(shortest_score(second));
+    words.push_back(std::move(first));
+    if (type == "hash") words.push_back(std::move(second));
+  }
+}
+
+bool is_collection(std::string_view type) {
+  return type == "hash" || type == "list" || type == "set" || type == "zset";
+}
+
+void Digest::add(const Record& part, int64_t horizon_ms) {
+  const auto add_element = [this](std::initializer_list<std::string_view> words, uint64_t seed) {
+    elements += hash_of_words(words, seed);
+  };
+  expires_ms = part.expires_ms;
+  for (const auto& [name, content] : lasting_fields(part, horizon_ms))
+    add_element({name, content.first, content.second}, 1);
+  const std::vector<std::string_view> scored = scored_members(part);
+  for (size_t i = 0; i + 1 < scored.size(); i += 2) add_element({scored[i], scored[i + 1]}, 2);
+  for (const Words& words : part.commands) {
+    const std::string& verb = words.front();
+    for (size_t i = 2; (verb == "SADD" || verb == "RPUSH") && i < words.size(); ++i)
+      add_element({words[i]}, verb == "SADD" ? 0 : ++list_length);
+    if (verb == "SETRANGE" || verb == "XADD") elements += hash_of_words(words);
+    if (verb == "XGROUP" || verb == "XCLAIM" || verb == "XNACK") groups += hash_of_words(words);
+    if (verb != "XSETID") continue;
+    groups += hash_of_words(std::span(words).first(3));
+    counters = hash_of_words(std::span(words).subspan(3));
+  }
+}
+
+bool are_alike(const Digest& one, const Digest& other, int64_t slack_ms) {
+  return one.elements == other.elements && one.groups == other.groups &&
+         (one.counters == other.counters || one.counters == 0 || other.counters == 0) &&
+         expire_alike(one.expires_ms, other.expires_ms, slack_ms);
+}
 
 size_t Record::bytes() const {
   size_t sum = sizeof(Record) + key.size();

@@ -10,6 +10,7 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "proxy/client/keys/input.h"
@@ -45,6 +46,28 @@ Words command_to_read(std::string_view type, const std::string& key);
 /// Returns the record for the reply to command_to_read().
 Record record_of(std::string_view type, const std::string& key, RespTree value, int64_t expires_ms);
 
+// record_of() and read_parts() share these.
+using EntryId = std::pair<uint64_t, uint64_t>;
+EntryId entry_id(std::string_view text);
+bool is_collection(std::string_view type);
+/// Appends the commands that add the elements in a reply, such as that of HGETALL.
+void add_collection(std::string_view type, RespTree value, Record& record);
+/// Appends the last commands of a stream. `stream` is the reply to XINFO STREAM FULL.
+void add_stream_counters(RespTree& stream, Record& record);
+
+/// Stands for a key that was read in parts, wherever these begin and end.
+struct Digest {
+  /// Fields of a hash that expire at `horizon_ms` or earlier are left out.
+  void add(const Record& part, int64_t horizon_ms = 0);
+
+  uint64_t elements = 0;
+  uint64_t groups = 0;    ///< of a stream, with its last id
+  uint64_t counters = 0;  ///< of a stream; Redis 6 has none
+  uint64_t list_length = 0;
+  int64_t expires_ms = -1;
+};
+
+bool are_alike(const Digest& one, const Digest& other, int64_t slack_ms);
 /// Returns true if the records have the same value, and expire within `slack_ms` of each other.
 /// The values of modules are not compared, because equal values may have different dumps.
 bool are_alike(const Record& one, const Record& other, int64_t slack_ms);

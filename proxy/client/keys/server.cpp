@@ -139,6 +139,7 @@ void Server::connect() {
     require(exchange(wire::encode_command({"HELLO", "2", "SETNAME", endpoint_.connection_name})),
             "HELLO");
   }
+  if (endpoint_.is_no_touch) exchange(wire::encode_command({client_command(), "NO-TOUCH", "ON"}));
   if (endpoint_.is_raw) ask_for_stored_values();
   if (!endpoint_.run_id.empty()) {
     const RespTree info = require(exchange(wire::encode_command({"INFO", "server"})), "INFO");

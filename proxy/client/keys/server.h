@@ -76,6 +76,8 @@ struct Endpoint {
   std::optional<base::Duration> lifetime{};  ///< a connection reads nothing after this time
   /// If set, a lost connection stays lost. Whoever ends it can then be sure that nothing follows.
   bool connects_once = false;
+  /// Reads do not count as uses of a key, if the server has CLIENT NO-TOUCH (Redis 7.2).
+  bool is_no_touch = false;
   std::string connection_name{};
   std::string client_command = "CLIENT";  ///< differs after `rename-command`
   std::shared_ptr<Canceller> canceller{};

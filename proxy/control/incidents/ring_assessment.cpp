@@ -84,6 +84,7 @@ std::optional<Finding> assess_migration(const Situation& situation, const cluste
                         ? "uses its new ring, but has not deleted the keys at their old servers"
                         : "cannot finish its migration yet";
     incident.why = why_stuck(migration, age_ms);
+    incident.client_data = config::printable(migration.progress.client_data);
   }
   if (incident.why.empty()) return std::nullopt;
   advise_of_migration(situation, pool, incident);

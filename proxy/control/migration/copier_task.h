@@ -22,8 +22,11 @@ enum class CopierStep : uint8_t {
   kKeepOrphans,   ///< copies such keys to their owners, except where the owner has one
   kDeleteCopies,  ///< deletes the migrating keys at the ends of the routes
   kStartFeed,     ///< from now on, the names of changed keys are collected
-  kCopyAll,
-  kCopyChanges,     ///< one round: copies or deletes each key that has changed before the task
+  kCopyAll,       ///< leaves the large keys to the next round
+  /// One round: copies or deletes each key that has changed before the task. In a pause, it ends
+  /// with kNotYet if the copy of a large key would exceed the timeout, or is not certainly
+  /// complete.
+  kCopyChanges,
   kRaiseFence,      ///< raises the fence of the proxies to `epoch`
   kAwaitProxies,    ///< until no proxy has a connection with an older epoch
   kKillProxies,     ///< ends those connections
@@ -62,8 +65,8 @@ struct CopierResult {
   /// nothing.
   std::string text{};
   std::map<size_t, std::string> run_ids{};  ///< kConnect, by node
-  std::string client_data{};            ///< belongs to `text`; only the log of the runner gets it
-  std::map<size_t, uint64_t> epochs{};  ///< kConnect, by node: what kWriteEpoch has left, or 0
+  std::string client_data{};                ///< belongs to `text`; see base::Problem
+  std::map<size_t, uint64_t> epochs{};      ///< kConnect, by node: what kWriteEpoch has left, or 0
   cluster::Persistence persistence = cluster::Persistence::kUnknown;  ///< kSave, if it is done
 };
 

@@ -150,7 +150,8 @@ MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& ma
   if (state_ == MigrationState::kPaused && now >= paused_at_ + max_pause_) {
     resume(task_ == CopierStep::kAwaitReplicas ? "a replica is slow"
            : task_ == CopierStep::kCopyChanges ? "the last round is slow, or a server hangs"
-                                               : "the cluster or a server is slow");
+                                               : "the cluster or a server is slow",
+           task_ == CopierStep::kCopyChanges);
   }
   // Only the end of a pause does not wait for the task.
   if (task_ && !begins_with(steps_, Proposal::kResume)) return {};
@@ -351,6 +352,8 @@ CopierTask MigrationAttempt::task_for(CopierStep step, const cluster::ClusterMap
   if (step == CopierStep::kAwaitProxies) {
     task.timeout = std::min(std::max<base::Duration>(kProxyGrace, max_pause_ / 5), max_pause_ / 2);
   }
+  if (step == CopierStep::kCopyChanges && task.is_paused)
+    task.timeout = paused_at_ + max_pause_ - now;
   if (step == CopierStep::kAwaitReplicas) list_savers(map);
   if (step == CopierStep::kSave) {
     saving_ = *next_saver();
@@ -437,9 +440,14 @@ void MigrationAttempt::on_result(const CopierResult& result, base::Instant now) 
 void MigrationAttempt::on_round(const CopierResult& result, base::Instant now) {
   const base::Duration length = now - task_began_;
   progress_.round_ms = rounded_up_ms(length);
-  if (state_ == MigrationState::kPaused) return;
-  const bool shrinks = length < std::exchange(last_round_, length) / 2;
   const bool is_slow = length >= max_pause_ / 2;
+  const bool is_incomplete = result.end == CopierResult::End::kNotYet;
+  if (is_slow || is_incomplete) slow_key_ = result.client_data.substr(0, cluster::kMaxTextBytes);
+  if (state_ == MigrationState::kPaused) {
+    if (is_incomplete && !proposal_) resume(result.text, true);
+    return;
+  }
+  const bool shrinks = length < std::exchange(last_round_, length) / 2;
   slow_rounds_ = is_slow || !lagging_replica_.empty() ? slow_rounds_ + 1 : 0;
   if (slow_rounds_ == 0 && failed_pauses_ < kTriesBeforeProblem) progress_.problem = save_problem_;
   if (slow_rounds_ >= kTriesBeforeProblem && !shrinks) {
@@ -449,6 +457,7 @@ void MigrationAttempt::on_round(const CopierResult& result, base::Instant now) {
                       "{} for {}",
                       base::format_duration(max_pause_), base::format_duration(length), result.text)
                 : lagging_replica_;
+    if (is_slow) problem_of_rounds_ = progress_.problem;
   }
   if (weak_target_) progress_.problem = weak_target_->substr(0, cluster::kMaxTextBytes);
   if (now < next_pause_ || !lagging_replica_.empty() || weak_target_) {
@@ -500,13 +509,14 @@ void MigrationAttempt::on_outcome(const group::Outcome& outcome, base::Instant n
   }
 }
 
-void MigrationAttempt::resume(const std::string& why) {
+void MigrationAttempt::resume(const std::string& why, bool is_due_to_round) {
   const Proposal* first = steps_.empty() ? nullptr : std::get_if<Proposal>(&steps_.front());
   if (first != nullptr && (*first == Proposal::kResume || *first == Proposal::kCancel)) return;
   steps_ = {Proposal::kResume};
   if (failed_pauses_ + 1 < kTriesBeforeProblem) return;
   progress_.problem = fmt::format("{} pauses have ended without a cutover within {}: {}",
                                   failed_pauses_ + 1, base::format_duration(max_pause_), why);
+  if (is_due_to_round) problem_of_rounds_ = progress_.problem;
 }
 
 void MigrationAttempt::fail(std::string why) {

@@ -51,6 +51,10 @@ class MigrationAttempt {
   bool is_over() const { return is_over_ && !proposal_; }
   /// Returns why the attempt has failed, or nullopt.
   const std::optional<std::string>& failure() const { return failure_; }
+  /// Returns the client data that belongs to the problem in the progress, or "".
+  std::string client_data() const {
+    return is_version_4_ && progress_.problem == problem_of_rounds_ ? slow_key_ : "";
+  }
   /// Returns true once the map has made this attempt's session the runner.
   bool has_claimed() const { return has_claimed_; }
   /// Returns the newest Migration::epoch that the attempt knows.
@@ -102,7 +106,7 @@ class MigrationAttempt {
   CopierTask task_for(CopierStep step, const cluster::ClusterMap& map, base::Instant now);
   cluster::Change change_for(Proposal proposal, base::Instant now);
   void on_round(const CopierResult& result, base::Instant now);
-  void resume(const std::string& why);
+  void resume(const std::string& why, bool is_due_to_round = false);
   void fail(std::string why);
 
   const cluster::PoolSerial pool_;
@@ -134,6 +138,8 @@ class MigrationAttempt {
   uint32_t failed_pauses_ = 0;
   std::string lagging_replica_;  // why the last wait for replicas has failed
   std::optional<std::string> weak_target_;
+  std::string slow_key_;           // names the largest key of the last round that was too slow
+  std::string problem_of_rounds_;  // the last problem that such rounds have caused
 
   std::vector<Saver> savers_;  // the targets, and their replicas of the last wait for replicas
   std::vector<cluster::ShardServer> saved_;

@@ -152,6 +152,7 @@ void MigrationRunner::begin_attempt(const Input& input) {
     std::string problem = std::move(progress_.problem);
     progress_ = agreed;
     progress_.problem = std::move(problem);
+    progress_.client_data.clear();
     progress_.saving.clear();
   }
   counted_ = {};
@@ -172,11 +173,13 @@ std::optional<cluster::UpdateMigration> MigrationRunner::report(const Input& inp
   cluster::UpdateMigration update{.pool = input.pool.serial, .id = migration.id};
   if (migration.runner == input.session) {
     update.progress = progress_;
+    if (attempt_) update.progress.client_data = attempt_->client_data();
   } else if (migration.runner == cluster::SessionId{} && failing_since_ &&
              input.now - *failing_since_ >= kFailureBeforeProblem &&
              (input.leads || migration.progress.problem.empty())) {
     update.progress = migration.progress;
     update.progress.problem = progress_.problem;
+    update.progress.client_data.clear();
   } else {
     return std::nullopt;
   }

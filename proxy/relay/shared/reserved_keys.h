@@ -74,6 +74,11 @@ inline constexpr auto kReservedKeys = std::to_array<ReservedKey>({
      .refused_prefix = redis::kMigrationFenceKey,
      .error = "ERR keys that begin with \"~q:fence\" are the proxy's own after a migration or a "
               "rollout"},
+    // Only the lists of keys hide it, as they hide the copies of a migration.
+    {.name = redis::kPartialKeyPrefix,
+     .is_used_in = [](const PoolPlan&) { return false; },
+     .refused_prefix = redis::kPartialKeyPrefix,
+     .error = kReservedKey},
     {.name = memcached::kFenceItemPrefix,
      .is_used_in =
          [](const PoolPlan& pool) { return !pool.fence_item.empty() && pool.rollout.fence != 0; },

@@ -1,7 +1,9 @@
 """Helpers for the tests of backup, restore and import: keys of every kind, and a picture of them."""
 
+import collections
 import http.server
 import itertools
+import re
 import threading
 import time
 
@@ -53,6 +55,52 @@ def fill(client):
             ("XADD", "emptied stream", "MAXLEN", 0, "7-7", "a", "b"),
         ],
     )
+
+
+def repeat(client, count, *words):
+    """Runs a command `count` times within the server. In its words, # stands for 1, 2, 3 and so on."""
+    script = """for i = tonumber(ARGV[1]), tonumber(ARGV[2]) do
+      local words = {}
+      for at = 3, #ARGV do words[at - 2] = ARGV[at]:gsub('#', i) end
+      redis.call(unpack(words))
+    end"""
+    for first in range(1, count + 1, 5000):
+        must(client, [("EVAL", script, 0, first, min(first + 4999, count), *words)])
+
+
+def fill_large(client, count, padding):
+    """Writes a key of each type with `count` elements, each of about `padding` bytes."""
+    element = "#" + "." * padding
+    repeat(client, count, "APPEND", "string", element)
+    repeat(client, count, "HSET", "hash", "f#", element)
+    repeat(client, count, "RPUSH", "list", element)
+    repeat(client, count, "SADD", "set", element)
+    repeat(client, count, "ZADD", "zset", "#.1", element)
+    repeat(client, count, "XADD", "stream", "#-1", "f", element)
+    must(
+        client,
+        [
+            ("ZADD", "zset", "-0", "zero", "-inf", "first"),
+            ("XGROUP", "CREATE", "stream", "g", 0),
+            ("XGROUP", "CREATE", "stream", "h", "100-1"),
+            ("XGROUP", "CREATE", "stream", "idle", "$"),
+            ("XGROUP", "CREATECONSUMER", "stream", "g", "nobody"),
+            ("XREADGROUP", "GROUP", "g", "ann", "COUNT", 700, "STREAMS", "stream", ">"),
+            ("XREADGROUP", "GROUP", "g", "bob", "COUNT", 700, "STREAMS", "stream", ">"),
+            ("XREADGROUP", "GROUP", "h", "ann", "COUNT", 10, "STREAMS", "stream", ">"),
+            ("XCLAIM", "stream", "g", "bob", 0, "500-1", "501-1", "TIME", 1234567, "RETRYCOUNT", 7),
+            ("XACK", "stream", "g", "20-1"),
+            ("XTRIM", "stream", "MINID", 5),
+            ("XDEL", "stream", "105-1", "900-1", f"{count}-1"),  # the trimmed and deleted ones stay pending
+            *[("PEXPIREAT", key, LATER) for key in ("string", "hash", "zset", "stream")],
+        ],
+    )
+
+
+def calls_at(client):
+    """Returns how often a server has run each command."""
+    lines = client.ask("INFO", "commandstats").decode()
+    return collections.Counter({name: int(calls) for name, calls in re.findall(r"cmdstat_(\S+):calls=(\d+)", lines)})
 
 
 def _stream(client, key):

@@ -5,7 +5,7 @@ import subprocess
 import threading
 
 import harness
-from backup.backups import LATER, BackupTest, fill, must, picture
+from backup.backups import LATER, BackupTest, calls_at, fill, fill_large, must, picture, repeat
 from harness import QUORATE, TIME_FACTOR, slow, wait_until
 
 
@@ -192,6 +192,62 @@ class Import(BackupTest):
         must(source, [("HSET", 0, "field", bytes(1 << 20)), *[("COPY", 0, i) for i in range(1, 30)]])
         self.ok(self.cli(proxy, "import", "redis", server.address, "--once", "--no-compare"))
         self.assertNotIn("output buffer limits", server.child.log())
+
+    @slow
+    def test_large_keys_are_copied_and_compared_in_parts(self):
+        server = self.redis()
+        proxy, (backend,) = self.redis_pool(1)
+        source, pool = self.client(server.address), self.client(proxy.address())
+        fill_large(source, 2500, 2000)
+        child = self.following(proxy, server.address)
+        must(source, [("LSET", "list", 7, "new"), ("XACK", "stream", "g", "30-1")])
+        self.press_enter(child)
+        self.ends(child, 0, "compared 6 keys")
+        for calls in calls_at(source), calls_at(self.client(backend.address)):
+            self.assertEqual([calls[name] for name in ("get", "hgetall", "smembers")], [0, 0, 0])
+            self.assertGreater(min(calls[name] for name in ("lrange", "zrange", "xrange")), 20)
+        self.same(picture(pool), picture(source))
+
+        child = self.following(proxy, server.address, "--replace")
+        must(
+            pool,
+            [
+                ("HSET", "hash", "f7", "other"),
+                ("LMOVE", "list", "list", "LEFT", "RIGHT"),
+                ("PEXPIREAT", "set", LATER),
+                ("SETRANGE", "string", 3_000_000, "!"),
+                ("ZADD", "zset", 1, "zero"),
+            ],
+        )
+        self.press_enter(child)
+        self.ends(child, 1, "".join(f'  key "{key}" in database 0\n' for key in "hash list set string zset".split()))
+
+    @slow
+    def test_large_keys_reach_a_quorum_pool(self):
+        server = self.redis()
+        proxy = self.found("a", {"consistency": "quorum", "backends": self.addresses(3)})[0].proxy
+        source, pool = self.client(server.address), self.client(proxy.address())
+        fill_large(source, 2500, 2000)
+        source.ask("DEL", "stream")
+        self.ok(self.cli(proxy, "import", "redis", server.address, "--once"))
+        self.same(picture(pool), picture(source))
+        self.assertEqual(pool.ask("ZSCORE", "zset", "zero"), b"-0")
+
+    def test_a_single_import_needs_no_client_command_and_keeps_the_sign_of_a_zero(self):
+        for options in ("--rename-command", "CLIENT", ""), ("--user", *"default on nopass ~* +@all -client".split()):
+            server = self.redis(*options)
+            proxy, _ = self.redis_pool(1)
+            source, pool = self.client(server.address), self.client(proxy.address())
+            repeat(source, 200, "ZADD", "long", "#", "m#")
+            must(
+                source, [("ZADD", "long", "-0", "zero"), ("COPY", "long", "short"), ("ZREMRANGEBYRANK", "short", 2, -1)]
+            )
+            self.refused(self.cli(proxy, "import", "redis", server.address), "with --once")
+            done = self.cli(proxy, "import", "redis", server.address, "--once")
+            self.assertIn("compared 2 keys", self.ok(done))
+            self.assertIn("does not report its changes", done.stderr)
+            self.assertEqual([pool.ask("ZSCORE", key, "zero") for key in ("long", "short")], [b"-0", b"-0"])
+            self.same(picture(pool), picture(source))
 
     def test_an_empty_pool_is_not_its_own_source_and_no_error_shows_a_password(self):
         proxy, _ = self.redis_pool(2)

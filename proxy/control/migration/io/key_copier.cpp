@@ -8,6 +8,7 @@
 #include <thread>
 #include <utility>
 
+#include "backends/redis/connection_names.h"
 #include "backends/redis/lease_script.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/format.h"
@@ -50,6 +51,62 @@ int64_t clock_of(keys::Keyspace& server) {
   return ahead_ms;
 }
 
+/// Returns the lowest of the server's limits on a request or a reply, as far as it tells them.
+uint64_t lowest_limit_of(keys::Keyspace& server, const std::string& config_command) {
+  uint64_t lowest = UINT64_MAX;
+  for (const char* name :
+       {"proto-max-bulk-len", "client-query-buffer-limit", "client-output-buffer-limit"}) {
+    const wire::RespTree reply = server.ask(0, {config_command, "GET", name});
+    std::string_view words = reply.text_of(name);
+    if (words.starts_with("normal ")) base::cut_at(words, ' ');
+    const uint64_t limit = base::parse_integer<uint64_t>(base::cut_at(words, ' ')).value_or(0);
+    if (limit != 0) lowest = std::min(lowest, limit);
+  }
+  return lowest;
+}
+
+/// Passes the keys to `visit` in batches. Only a batch of one key may exceed kBytesInBatch.
+void in_batches(std::span<keys::KeyFacts> rest,
+                const std::function<void(std::span<keys::KeyFacts>)>& visit) {
+  while (!rest.empty()) {
+    size_t count = 1;
+    uint64_t bytes = rest.front().bytes;
+    while (count < rest.size() && (bytes += rest[count].bytes) <= kBytesInBatch) ++count;
+    visit(rest.first(count));
+    rest = rest.subspan(count);
+  }
+}
+
+/// Runs `copy`, and adds to its errors that the size of this key may be the reason.
+void blame_size(const keys::KeyFacts& facts, const std::function<void()>& copy) {
+  if (facts.bytes <= kBytesInBatch) return copy();
+  const auto sentence = [&](const keys::Error& error) {
+    return fmt::format("{}, during the copy of {}", error.what(), keys::named_key(facts.key));
+  };
+  const auto transient = [&](const keys::Error& error) {
+    return keys::TransientError(
+        sentence(error),
+        fmt::format(
+            "{}, during the copy of a key with {} bytes. One of its elements may exceed the "
+            "server's client-query-buffer-limit, proto-max-bulk-len or "
+            "client-output-buffer-limit",
+            error.problem().text, base::format_count(facts.bytes)));
+  };
+  try {
+    copy();
+  } catch (const keys::TransientError& error) {
+    throw transient(error);
+  } catch (const keys::RepeatedError& error) {
+    throw transient(error);
+  } catch (const keys::Error& error) {
+    const bool is_too_long =
+        std::string_view(error.what()).find("ERR string exceeds") != std::string_view::npos;
+    throw keys::Error(sentence(error),
+                      is_too_long ? "a string is longer than its target's proto-max-bulk-len"
+                                  : error.problem().text);
+  }
+}
+
 /// Returns the codes in a reply of FUNCTION LIST, by the names of their libraries.
 std::map<std::string, std::string> libraries_in(wire::RespTree& list) {
   std::map<std::string, std::string> codes;
@@ -66,12 +123,17 @@ KeyCopier::KeyCopier(const MigrationSite& site, NodeConnections& nodes,
       nodes_(nodes),
       retry_policy_(retry_policy),
       reader_policy_(base::Duration(), {[](const std::string&) {}, [] { return std::nullopt; }}),
-      counts_(counts) {
+      counts_(counts),
+      large_bytes_(std::min(keys::kLargeKeyBytes, site.max_key_bytes())) {
   for (auto& [index, node] : nodes_) {
     states_[index] = {
         .has_exact_expiry = !node.keyspace().ask(0, {"PEXPIRETIME", "~q:0"}).is_error(),
         .has_max_memory = node.room().has_value(),
-        .clock_ms = clock_of(node.keyspace())};
+        .clock_ms = clock_of(node.keyspace()),
+        .usage_kind = keys::usage_kind_at(node.keyspace())};
+    // A dump may be somewhat larger than the key.
+    const uint64_t limit = lowest_limit_of(node.keyspace(), site_.config_command) / 2;
+    large_bytes_ = std::max(std::min(large_bytes_, limit), kBytesInBatch);
     look_at(index);
   }
 }
@@ -157,6 +219,7 @@ void KeyCopier::keep_orphans() {
   scan(&Route::copy, false, [this](size_t node, uint32_t database, keys::Words& page) {
     NodeConnection& holder = nodes_.at(node);
     in_groups(node, database, std::move(page), [&](std::span<const keys::KeyFacts> group) {
+      if (is_large(group.front())) return keep_large_orphan(node, database, group.front());
       std::map<size_t, std::vector<keys::Record>> by_owner;
       for (keys::Record& record : keys::dump_records(holder.keyspace(), database, group,
                                                      states_.at(node).has_exact_expiry)) {
@@ -172,6 +235,46 @@ void KeyCopier::keep_orphans() {
       }
     });
   });
+}
+
+void KeyCopier::keep_large_orphan(size_t node, uint32_t database, const keys::KeyFacts& facts) {
+  // Clients use the owner, so the parts go into a hidden key. That expires if this runner dies.
+  const std::string partial = std::string(redis::kPartialKeyPrefix) + "0";
+  const size_t index = site_.routes->route_of(facts.key)->owner;
+  keys::Keyspace& owner = nodes_.at(index).keyspace();
+  const uint32_t there = nodes_.at(node).database_at(nodes_.at(index), database);
+  if (owner.exist(there, {facts.key}).front()) return;
+  keys::Words expiry = {"PERSIST", partial};
+  const keys::Words renewal = {"EXPIRE", partial, "20"};
+  const auto lost = [] {
+    return keys::TransientError("an orphaned key has changed during its copy");
+  };
+  bool has_begun = false;
+  const auto sink = [&](keys::Record& part) {
+    keys::shift_expiry(part, clock_shift_ms(node, index));
+    part.key = partial;
+    for (keys::Words& words : part.commands) words[words.front() == "XGROUP" ? 2 : 1] = partial;
+    if (part.expires_ms >= 0) {
+      expiry = part.commands.front();
+      return;
+    }
+    // If the first parts have expired, this one makes a new key without a lifetime.
+    const bool is_first = !std::exchange(has_begun, part.exists());
+    if (has_begun && is_first) part.commands.push_back(renewal);
+    owner.write(there, {&part, 1});
+    if (has_begun && owner.require(there, {"PTTL", partial}).integer < 0) throw lost();
+    owner.require(there, renewal);
+    listen();
+  };
+  const auto reading = reader_at(node).read_in_parts(database, {facts.key, facts.type}, sink);
+  if (reading == keys::KeyReader::Reading::kChanged) throw lost();
+  if (!has_begun) return;
+  const std::vector<keys::Words> commands = {
+      {"MULTI"}, expiry, {"RENAMENX", partial, facts.key}, {"UNLINK", partial}, {"EXEC"}};
+  std::string requests;
+  for (const keys::Words& words : commands) keys::append_words(requests, words);
+  wire::RespTree replies = owner.ask_all(there, requests, commands.size()).back();
+  if (keys::element(replies, 0).integer != 1) throw lost();
 }
 
 void KeyCopier::delete_copies(bool is_cleanup) {
@@ -209,13 +312,17 @@ void KeyCopier::start_feed() {
 void KeyCopier::copy_all() {
   scan(&Route::owner, true, [this](size_t node, uint32_t database, keys::Words& page) {
     copy(node, database, std::move(page));
-    for (auto& [index, source] : sources_) {
-      if (source.feed.is_half_full() || source.feed.has_gap()) copy_changed_keys(index);
-    }
+    relieve_feeds();
   });
 }
 
-base::Problem KeyCopier::copy_changes() {
+void KeyCopier::relieve_feeds() {
+  for (auto& [index, source] : sources_) {
+    if (source.feed.is_half_full() || source.feed.has_gap()) copy_changed_keys(index);
+  }
+}
+
+base::Problem KeyCopier::copy_changes(base::Instant deadline) {
   const uint64_t before = counts_.copied;
   largest_ = {};
   bool has_new_functions = false;
@@ -233,9 +340,10 @@ base::Problem KeyCopier::copy_changes() {
         changes.streams ? source->second.streams : source->second.streams_with_groups;
     for (auto& [database, page] : streams.pages()) {
       unchanged += page.size();
-      copy(node, database, std::move(page));
+      copy(node, database, std::move(page), &LargeCopy::may_have_changed);
     }
   }
+  for (const auto& entry : sources_) copy_large_keys(entry.first, deadline);
   if (has_new_functions) copy_functions();
   for (const auto& [index, state] : states_) {
     if (state.since_first_copy) require_no_evictions(index);
@@ -270,42 +378,133 @@ void KeyCopier::copy_changed_keys(size_t node) {
 
 void KeyCopier::in_groups(size_t node, uint32_t database, keys::Words keys,
                           const std::function<void(std::span<const keys::KeyFacts>)>& visit) {
-  const auto facts =
-      keys::describe_keys(nodes_.at(node).keyspace(), database, std::move(keys), true);
-  for (std::span<const keys::KeyFacts> rest = facts; !rest.empty();) {
-    if (rest.front().bytes > site_.max_key_bytes()) {
-      throw keys::Error(
-          keys::named_key(rest.front().key),
-          fmt::format("a key has {} bytes, more than a quarter of a proxy's max_memory",
-                      base::format_count(rest.front().bytes)));
+  keys::Keyspace& server = nodes_.at(node).keyspace();
+  auto facts = keys::describe_keys(server, database, std::move(keys), states_.at(node).usage_kind);
+  in_batches(facts, [&](std::span<keys::KeyFacts> estimated) {
+    // The estimate may have missed a large element.
+    if (!is_large(estimated.front())) keys::measure_keys(server, database, estimated);
+    in_batches(estimated, [&](std::span<keys::KeyFacts> group) {
+      const keys::KeyFacts& first = group.front();
+      if (!is_large(first) && first.bytes > site_.max_key_bytes()) {
+        throw keys::Error(
+            keys::named_key(first.key),
+            fmt::format("a module's key has {} bytes, more than a quarter of a proxy's max_memory",
+                        base::format_count(first.bytes)));
+      }
+      visit(group);
+      listen();
+    });
+  });
+}
+
+keys::KeyReader& KeyCopier::reader_at(size_t node) {
+  keys::Endpoint endpoint = nodes_.at(node).endpoint();
+  endpoint.connects_once = false;  // it only reads, and the node's connection notices a restart
+  return readers_.try_emplace(node, endpoint, reader_policy_).first->second;
+}
+
+void KeyCopier::copy(size_t node, uint32_t database, keys::Words keys, bool LargeCopy::*flag) {
+  Source& source = sources_.at(node);
+  source.databases.insert(database);
+  // Such a key may be small or gone by now, but its parts may be under way.
+  std::erase_if(keys, [&](const std::string& key) {
+    const auto found = source.large.find({database, key});
+    if (found != source.large.end()) found->second.*flag = true;
+    return found != source.large.end();
+  });
+  in_groups(node, database, std::move(keys), [&](std::span<const keys::KeyFacts> group) {
+    if (is_large(group.front())) {
+      source.large.try_emplace({database, group.front().key});
+    } else {
+      copy_group(node, database, group);
     }
-    size_t count = 1;
-    uint64_t bytes = rest.front().bytes;
-    while (count < rest.size() && (bytes += rest[count].bytes) <= kBytesInBatch) ++count;
-    visit(rest.first(count));
-    rest = rest.subspan(count);
-    listen();
+  });
+}
+
+void KeyCopier::copy_large_keys(size_t node, base::Instant deadline) {
+  auto& large = sources_.at(node).large;
+  std::vector<std::pair<uint32_t, std::string>> names;  // the map changes meanwhile
+  for (auto& [name, state] : large) {
+    state.is_of_this_round = false;
+    if (state.has_changed || state.may_have_changed) names.push_back(name);
+  }
+  for (const auto& name : names) {
+    LargeCopy& state = large.at(name);
+    if (state.bytes > largest_.bytes) largest_ = {name.second, true, "", state.bytes};
+    // The feed is silent about consumer groups, and they are usually much smaller than a stream.
+    if (std::exchange(state.may_have_changed, false) && !state.has_changed) {
+      const auto now = reader_at(node).digest_of(name.first, {name.second, "stream", true},
+                                                 [this] { listen(); });
+      state.has_changed =
+          !now || now->groups != state.digest.groups || now->counters != state.digest.counters;
+    }
+    if (state.has_changed && common::monotonic_now() + state.took < deadline)
+      copy_large_key(node, name.first, name.second);
   }
 }
 
-void KeyCopier::copy(size_t node, uint32_t database, keys::Words keys) {
-  sources_.at(node).databases.insert(database);
-  in_groups(node, database, std::move(keys), [&](std::span<const keys::KeyFacts> group) {
-    const keys::KeyFacts& largest = *std::ranges::max_element(group, {}, &keys::KeyFacts::bytes);
-    if (largest.bytes > largest_.bytes) largest_ = largest;
-    note_streams(node, database, group);
-    require_room(group);
-    try {
-      copy_group(node, database, group);
-    } catch (const keys::TransientError& error) {
-      if (largest.bytes <= kBytesInBatch) throw;
-      throw keys::TransientError(
-          fmt::format("{}, during the copy of {}", error.what(), keys::named_key(largest.key)),
-          fmt::format("{}, during the copy of a key with {} bytes. That may exceed the server's "
-                      "client-query-buffer-limit, proto-max-bulk-len or client-output-buffer-limit",
-                      error.problem().text, base::format_count(largest.bytes)));
+void KeyCopier::copy_large_key(size_t node, uint32_t database, const std::string& key) {
+  auto& large = sources_.at(node).large;
+  in_groups(node, database, {key}, [&](std::span<const keys::KeyFacts> group) {
+    const keys::KeyFacts& facts = group.front();
+    if (is_large(facts)) {
+      if (facts.bytes > largest_.bytes) largest_ = facts;
+      note_streams(node, database, group);
+      blame_size(facts, [&] { copy_parts(node, database, facts, large.at({database, key})); });
+      return;
     }
+    // RESTORE would free the old copy at once, which blocks the target.
+    std::vector<keys::Record> deletion = {{key}};
+    write(node, database, deletion);
+    large.erase({database, key});
+    copy_group(node, database, group);
   });
+}
+
+void KeyCopier::copy_parts(size_t node, uint32_t database, const keys::KeyFacts& facts,
+                           LargeCopy& state) {
+  const base::Instant began = common::monotonic_now();
+  state = {.has_changed = false, .is_of_this_round = true, .bytes = facts.bytes};
+  const bool has_table = keys::is_collection(facts.type) && facts.type != "list";
+  uint64_t written = 0;
+  const auto sink = [&](keys::Record& part) {
+    if (facts.type == "stream") state.digest.add(part);
+    if (part.exists()) {
+      if (part.commands.back().front() == "HPEXPIREAT") state.has_expiring_fields = true;
+      // Any part may double a hash table. A string takes all its room with its first part.
+      const uint64_t bytes = part.bytes();
+      keys::KeyFacts needed{.key = facts.key, .bytes = bytes + (has_table ? written / 4 : 0)};
+      if (facts.type == "string") needed.bytes = written == 0 ? facts.bytes : 0;
+      require_room({&needed, 1});
+      written += bytes;
+    }
+    std::vector<keys::Record> records;
+    records.push_back(std::move(part));
+    write(node, database, records);
+    listen();
+    relieve_feeds();
+  };
+  const auto reading = reader_at(node).read_in_parts(database, {facts.key, facts.type}, sink);
+  if (reading == keys::KeyReader::Reading::kChanged) state.has_changed = true;
+  if (reading == keys::KeyReader::Reading::kComplete) ++counts_.copied;
+  state.took = common::monotonic_now() - began;
+}
+
+std::optional<base::Problem> KeyCopier::late_large_key() {
+  for (auto& [index, source] : sources_) {
+    if (!source.large.empty()) source.feed.catch_up();
+    for (const auto& [name, state] : source.large) {
+      // A client that bypasses the proxies can write in a pause. A field that expires tears
+      // nothing.
+      const bool may_be_torn =
+          state.is_of_this_round && !state.has_expiring_fields && source.feed.covers(name.second);
+      if (!state.has_changed && !may_be_torn) continue;
+      return base::Problem{
+          fmt::format("a key with {} bytes keeps changing", base::format_count(state.bytes)),
+          "it is " + keys::named_key(name.second)};
+    }
+  }
+  return std::nullopt;
 }
 
 void KeyCopier::note_streams(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys) {
@@ -315,7 +514,7 @@ void KeyCopier::note_streams(size_t node, uint32_t database, std::span<const key
   for (const keys::KeyFacts& one : keys) {
     source.streams.remove(database, one.key);
     source.streams_with_groups.remove(database, one.key);
-    if (!one.is_stream) continue;
+    if (one.type != "stream") continue;
     streams.push_back(&one.key);
     keys::append_words(requests, {"XINFO", "GROUPS", one.key});
   }
@@ -342,16 +541,18 @@ void KeyCopier::require_room(std::span<const keys::KeyFacts> keys) {
 }
 
 void KeyCopier::copy_group(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys) {
-  const keys::Words names = copy_dumps(node, database, keys);
-  if (names.empty()) return;
-  std::optional<keys::KeyReader>& reader = sources_.at(node).reader;
-  if (!reader) {
-    keys::Endpoint endpoint = nodes_.at(node).endpoint();
-    endpoint.connects_once = false;  // it only reads, and the feed notices a restart
-    reader.emplace(endpoint, reader_policy_);
-  }
-  reader->read(database, names,
-               [&](std::vector<keys::Record>& records) { write(node, database, records); });
+  const keys::KeyFacts& largest = *std::ranges::max_element(keys, {}, &keys::KeyFacts::bytes);
+  if (largest.bytes > largest_.bytes) largest_ = largest;
+  note_streams(node, database, keys);
+  require_room(keys);
+  blame_size(largest, [&] {
+    const keys::Words names = copy_dumps(node, database, keys);
+    if (names.empty()) return;
+    reader_at(node).read(database, names, [&](std::vector<keys::Record>& records) {
+      write(node, database, records);
+    });
+  });
+  counts_.copied += static_cast<uint64_t>(std::ranges::count(keys, true, &keys::KeyFacts::exists));
 }
 
 keys::Words KeyCopier::copy_dumps(size_t node, uint32_t database,
@@ -362,7 +563,7 @@ keys::Words KeyCopier::copy_dumps(size_t node, uint32_t database,
   for (const keys::KeyFacts& one : keys) {
     // The expiries of a hash's fields are inside its dump, where they cannot be shifted.
     const bool needs_shift =
-        one.is_hash && clock_shift_ms(node, site_.routes->route_of(one.key)->copy) != 0;
+        one.type == "hash" && clock_shift_ms(node, site_.routes->route_of(one.key)->copy) != 0;
     source.has_refused_dumps || needs_shift ? left.push_back(one.key) : dumped.push_back(one);
   }
   auto records = keys::dump_records(nodes_.at(node).keyspace(), database, dumped,
@@ -388,7 +589,6 @@ void KeyCopier::write(size_t node, uint32_t database, std::vector<keys::Record>&
     NodeConnection& target = nodes_.at(index);
     if (!states_.at(index).since_first_copy) require_no_evictions(index);
     target.keyspace().write(nodes_.at(node).database_at(target, database), some);
-    counts_.copied += static_cast<uint64_t>(std::ranges::count_if(some, &keys::Record::exists));
   }
 }
 

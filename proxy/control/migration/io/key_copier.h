@@ -3,6 +3,9 @@
 //
 // Invariant: after a round, the targets have every change that the sources made before the round
 // began. The feeds listen before any key is read, so a key that changes afterwards is copied again.
+//
+// Only the rounds copy large keys, in parts and under their own names: no client uses a key at its
+// target before the cutover. A write can tear such a copy, but the next round then replaces it.
 #pragma once
 
 #include <atomic>
@@ -12,6 +15,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <utility>
 
 #include "consensus/base/problem.h"
 #include "proxy/client/keys/change_feed.h"
@@ -42,8 +46,12 @@ class KeyCopier {
   void delete_copies(bool is_cleanup);
   void start_feed();
   void copy_all();
-  /// Returns what the round has copied.
-  base::Problem copy_changes();
+  /// Returns what the round has copied. It leaves out a large key that would not be ready at
+  /// `deadline`, judged by its last copy.
+  base::Problem copy_changes(base::Instant deadline = base::kNever);
+  /// Returns a large key that the last round has left out, or that has changed since its copy
+  /// began.
+  std::optional<base::Problem> late_large_key();
   /// Follows the last round. REQUIRES: the proxies are fenced.
   void prepare_cutover();
   /// Leaves out a full server, which takes no library.
@@ -63,6 +71,16 @@ class KeyCopier {
     bool has_exact_expiry = true;
     bool has_max_memory = false;
     int64_t clock_ms = 0;  ///< how far the server's clock is ahead of this proxy's
+    std::string usage_kind{};
+  };
+  struct LargeCopy {
+    bool has_changed = true;
+    bool may_have_changed = false;  ///< in its consumer groups
+    bool is_of_this_round = false;
+    bool has_expiring_fields = false;
+    keys::Digest digest{};  ///< only of a stream
+    base::Duration took{};
+    uint64_t bytes = 0;
   };
   struct Source {
     Source(const keys::Endpoint& endpoint, size_t backlog, keys::RetryPolicy& retry_policy)
@@ -76,7 +94,8 @@ class KeyCopier {
     keys::StreamNames streams_with_groups;
     std::set<uint32_t> databases{};  ///< those that have had keys
     bool has_refused_dumps = false;  ///< some target cannot read them
-    std::optional<keys::KeyReader> reader{};
+    /// By database and key. Each entry stands for more than 512 KiB at the server.
+    std::map<std::pair<uint32_t, std::string>, LargeCopy> large{};
   };
   using Visit = std::function<void(size_t node, uint32_t database, keys::Words&)>;
 
@@ -87,7 +106,17 @@ class KeyCopier {
   /// Calls `visit` with groups of keys that fit into memory together.
   void in_groups(size_t node, uint32_t database, keys::Words keys,
                  const std::function<void(std::span<const keys::KeyFacts>)>& visit);
-  void copy(size_t node, uint32_t database, keys::Words keys);
+  bool is_large(const keys::KeyFacts& facts) const {
+    return facts.bytes > large_bytes_ && keys::has_parts(facts.type);
+  }
+  keys::KeyReader& reader_at(size_t node);
+  void keep_large_orphan(size_t node, uint32_t database, const keys::KeyFacts& facts);
+  /// Of a large key, it only sets the `flag`.
+  void copy(size_t node, uint32_t database, keys::Words keys,
+            bool LargeCopy::*flag = &LargeCopy::has_changed);
+  void copy_large_keys(size_t node, base::Instant deadline);
+  void copy_large_key(size_t node, uint32_t database, const std::string& key);
+  void copy_parts(size_t node, uint32_t database, const keys::KeyFacts& facts, LargeCopy& state);
   void note_streams(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys);
   /// Throws if the target has evicted keys since its first copy.
   void require_no_evictions(size_t node);
@@ -97,6 +126,8 @@ class KeyCopier {
   keys::Words copy_dumps(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys);
   void write(size_t node, uint32_t database, std::vector<keys::Record>& records);
   void copy_changed_keys(size_t node);
+  /// Keeps the feeds from overflowing during a long step.
+  void relieve_feeds();
   void copy_functions();
   /// Returns the code of each library of functions, by its name.
   std::map<std::string, std::string> libraries_at(size_t node);
@@ -116,6 +147,8 @@ class KeyCopier {
   SharedCopierCounts& counts_;
   std::map<size_t, NodeState> states_;
   std::map<size_t, Source> sources_;
+  std::map<size_t, keys::KeyReader> readers_;
+  uint64_t large_bytes_;    // a key above this size moves in parts
   keys::KeyFacts largest_;  // of this round
   base::Instant paced_until_{};
   base::Instant next_ping_{};

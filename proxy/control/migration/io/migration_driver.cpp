@@ -138,11 +138,9 @@ class Copier {
       case CopierStep::kDeleteCopies: keys_->delete_copies(false); break;
       case CopierStep::kStartFeed: keys_->start_feed(); break;
       case CopierStep::kCopyAll: keys_->copy_all(); break;
-      case CopierStep::kCopyChanges: {
-        base::Problem copied = keys_->copy_changes();
-        if (task.is_paused) keys_->prepare_cutover();
-        return result_with(CopierResult::End::kDone, copied);
-      }
+      case CopierStep::kCopyChanges:
+        if (task.is_paused) return copy_last_changes(task);
+        return result_with(CopierResult::End::kDone, keys_->copy_changes());
       case CopierStep::kRaiseFence: fence_->raise(task.epoch); break;
       case CopierStep::kAwaitProxies: return fence_->await_proxies(task);
       case CopierStep::kKillProxies: fence_->kill(redis::kWorkerName, task.epoch); break;
@@ -159,6 +157,14 @@ class Copier {
       case CopierStep::kConnect: ASSERT(false);
     }
     return {};
+  }
+
+  CopierResult copy_last_changes(const CopierTask& task) {
+    const base::Problem copied = keys_->copy_changes(common::monotonic_now() + task.timeout);
+    if (const auto late = keys_->late_large_key())
+      return result_with(CopierResult::End::kNotYet, *late);
+    keys_->prepare_cutover();
+    return result_with(CopierResult::End::kDone, copied);
   }
 
   CopierResult save(const CopierTask& task) {
@@ -204,6 +210,7 @@ class Copier {
     endpoint.connection_name = redis::copier_name(epoch_, server.mark_check.view) +
                                redis::migration_suffix(site_.pool->migration.fence_name, epoch_);
     endpoint.client_command = site_.client_command;
+    endpoint.is_no_touch = true;
     endpoint.canceller = canceller_;
     return endpoint;
   }
@@ -238,7 +245,7 @@ struct MigrationDriver::Run {
   base::Instant next_log{};  // of client data
 };
 
-/// The map, and so the status, gets only the text of a result.
+/// The map, and so the status, gets only the text of a failure.
 void MigrationDriver::log_client_data(const std::string& pool, const CopierResult& result,
                                       base::Instant& next_log) const {
   const cluster::Pool* agreed = topology_.map().find_pool(pool);

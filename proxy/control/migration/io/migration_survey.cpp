@@ -13,6 +13,7 @@
 #include "consensus/base/text.h"
 #include "proxy/client/keys/dumps.h"
 #include "proxy/client/keys/error.h"
+#include "proxy/client/keys/key_parts.h"
 #include "proxy/common/clock.h"
 #include "proxy/control/migration/io/target_saver.h"
 
@@ -125,12 +126,16 @@ class Surveyor {
         if (route && route->copy == index) ++returning;
         return !route || route->owner != index;
       });
-      for (keys::KeyFacts& one :
-           keys::describe_keys(node.keyspace(), database, std::move(page), false)) {
+      for (keys::KeyFacts& one : keys::describe_keys(node.keyspace(), database, std::move(page))) {
         const size_t target = site_.routes->route_of(one.key)->copy;
         leaving[target].add({1, one.bytes});
         if (nodes_.contains(target) && tried.emplace(target, database).second) {
           nodes_.at(target).keyspace().ask(node.database_at(nodes_.at(target), database), {"PING"});
+        }
+        if (!keys::has_parts(one.type) && one.bytes > site_.max_key_bytes()) {
+          refuse(keys::named_key(one.key) +
+                 " has the type of a module, and needs more than a quarter of this proxy's "
+                 "max_memory");
         }
         if (one.bytes > largest_.bytes) largest_ = std::move(one);
       }
@@ -161,10 +166,6 @@ class Surveyor {
                           keys::named_key(largest_.key), base::format_bytes(largest_.bytes));
     }
     survey_.lines.push_back(std::move(line));
-    if (largest_.bytes > site_.max_key_bytes()) {
-      refuse(keys::named_key(largest_.key) +
-             " needs more than a quarter of this proxy's max_memory");
-    }
   }
 
   void note_tag(const std::string& key) {

@@ -86,6 +86,29 @@ TEST_CASE("a target that the map does not know yet is judged by its save") {
   CHECK(scene.progress.problem.starts_with("the target b:1 (snapshots) persists less"));
 }
 
+TEST_CASE("no cutover follows a last round that lacks a large key, and the problem names the key") {
+  WeakTargetScene scene;
+  control::MigrationAttempt attempt(scene.map, pool_in(scene.map), kRunner, scene.progress);
+  for (int steps = 0; scene.progress.problem.empty(); ++steps) {
+    REQUIRE(steps < 10'000);
+    scene.now += std::chrono::milliseconds(10);
+    const auto output = attempt.advance(scene.map, pool_in(scene.map), scene.now);
+    if (output.proposal) attempt.on_outcome(group::Done{.epoch = attempt.epoch()}, scene.now);
+    REQUIRE_FALSE(attempt.is_over());
+    if (!output.task) continue;
+    control::CopierResult result;
+    if (output.task->step == control::CopierStep::kCopyChanges && output.task->is_paused) {
+      CHECK(output.task->timeout > base::Duration());
+      result = {.end = control::CopierResult::End::kNotYet, .text = "late", .client_data = "key"};
+    }
+    attempt.on_result(result, scene.now);
+  }
+  CHECK(scene.progress.problem.starts_with("3 pauses have ended without a cutover"));
+  CHECK(attempt.client_data() == "key");
+  scene.progress.problem = "another problem";
+  CHECK(attempt.client_data().empty());
+}
+
 TEST_CASE("version 3 waits for no save, because it has no way to go on without one") {
   WeakTargetScene scene;
   scene.map.cluster_version = 3;
