@@ -95,17 +95,17 @@ class LargeKeys(MigrationTest, BackupTest):
     @slow
     def test_status_names_a_key_that_keeps_changing_and_no_torn_copy_stays(self):
         a, b, c, source, target = self.pair(*STRICT, names="abc")
-        repeat(source, 200_000, "RPUSH", "busy list", "element #")
+        repeat(source, 30_000, "RPUSH", "busy list", "#" + "." * 50)
         rotation = "LMOVE", "busy list", "busy list", "LEFT", "RIGHT"  # any copy meanwhile is torn
         with repeating(self.source.address, rotation):
-            self.begin(a, *self.replacement(), "--max-pause", "20ms")
+            self.begin(a, *self.replacement(), "--max-pause", "1ms")
             for member in a, b, c:
                 wait_until(lambda: 'key "busy list"' in member.cli("status").stdout, "the name of the key", 60)
                 self.assertNotIn("busy list", member.get("/api/v1/status")[1] + member.get("/api/v1/timeline")[1])
             self.ok(a.cli("pool", "migration", "--cancel"))
             self.assertEqual((self.wait_for_end(a)["state"], keys_on(self.target)), ("cancelled", set()))
 
-            self.begin(a, *self.replacement(), "--max-pause", "20ms")
+            self.begin(a, *self.replacement(), "--max-pause", "1ms")
             name = self.wait_for_state(a, "copying")["runner"]
             wait_until(lambda: target.ask("LLEN", "busy list"), "the first parts")
             next(one for one in (a, b, c) if one.name == name).kill()
