@@ -131,6 +131,7 @@ class Operator(MigrationTest):
         self.ok(a.cli("backend", "remove", second[0].address, "--whole-shard", "--yes"))
         for server in second:
             wait_until(lambda: not keys_on(server) and ask(server, "ROLE")[0] == b"master", "the release")
+            wait_until(lambda: ask(server, "CONFIG", "GET", "min-replicas-to-write")[1] == b"0", "its last step")
             self.assertEqual(ask(server, "EXISTS", "~q:fence"), 1)
         self.ok(a.cli("backend", "add", second[0].address, "-p", "q", "--yes"))
         self.ok(a.cli("backend", "add", second[1].address, "--shard", first[0].address, "-p", "p", "--yes"))
