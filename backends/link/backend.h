@@ -74,6 +74,9 @@ class ReconnectLimit {
     last_stale_ = last_opening;
     return true;
   }
+  /// Like begin(), without a limit, for a change of the settings.
+  void force(uint64_t last_opening) { last_stale_ = last_opening; }
+  uint64_t last_stale() const { return last_stale_; }
   /// Returns true if the connection is older than the last reconnect.
   bool is_stale(uint64_t opening) const { return opening <= last_stale_; }
 
@@ -245,6 +248,8 @@ class Backend {
     if (counters.failures_in_a_row != 0) [[unlikely]]
       counters.failures_in_a_row = 0;
   }
+  /// Returns the end of the backoff after the last failure, also if the backend is not down.
+  base::Instant next_attempt() const { return retry_at_; }
   /// Returns the time of the next reconnect, or kNever if the backend is not down.
   base::Instant retry_at() const { return down() ? retry_at_ : base::kNever; }
 

@@ -15,6 +15,7 @@
 //   data/          commands that backends execute: on one key, split, on all backends, scripts
 //   blocking/      BLPOP, WAIT and the other commands that wait
 //   migration/     commands that go to another owner after the pause of a migration
+//   links/         keeps the open links to servers alive: heartbeats, and new logins
 //   connection/    commands about the connection or the proxy: AUTH, CLIENT, MULTI, SUBSCRIBE, INFO
 //   sentinel/      the commands and the events of a Sentinel
 //   quorum/        the command families of quorum pools, and the way to coordinators and replicas
@@ -40,6 +41,8 @@
 #include "proxy/redis/dispatcher.h"
 #include "proxy/redis/joined_replies.h"
 #include "proxy/redis/large_commands.h"
+#include "proxy/redis/links/heartbeats.h"
+#include "proxy/redis/links/reauthenticator.h"
 #include "proxy/redis/parts/connection_families.h"
 #include "proxy/redis/parts/filters.h"
 #include "proxy/redis/quorum/quorum_blocking.h"
@@ -194,6 +197,11 @@ class RedisDialect final : public relay::Dialect {
                                    blocking_.rounds, blocking_.key_search, shared_.replies}};
 
   Filters filters_{relay_, shared_, data_};
+
+  // The proxy's own commands on open links.
+  OwnCommands own_commands_{relay_, shared_.feeds, blocking_.interrupter};
+  Heartbeats heartbeats_{relay_, shared_.topics, own_commands_};
+  Reauthenticator reauthenticator_{relay_, own_commands_};
 
   // Entry points for replies and commands.
   Redirects redirects_{relay_, connection_.read_transactions, blocking_.rounds,

@@ -66,6 +66,12 @@ class Receiver {
   virtual void on_feed_lost(link::Backend&, bool /*misses*/) {}
   /// The backend's tracking link is closed, after it was ready.
   virtual void on_tracking_link_lost(link::Backend&) {}
+  /// The backend's open links have a former login or former TLS settings. The shared and the free
+  /// ones have been replaced. `were_plain` means that only new links have TLS.
+  virtual void on_new_login(link::Backend&, bool /*were_plain*/) {}
+  /// A connection of this process to the backend has died, so others may be dead too. `is_silent`
+  /// means that it has got no reply, and was not closed.
+  virtual void on_dead_connection(link::Backend&, bool /*is_silent*/) {}
   /// An upgrade has moved a client here from the old process.
   virtual void on_session_imported() {}
   /// The session is about to be freed.

@@ -5,6 +5,8 @@
 #include <string_view>
 #include <vector>
 
+#include "proxy/relay/shared/connection_settings.h"
+
 namespace quorate::relay {
 
 namespace {
@@ -18,7 +20,7 @@ std::string_view users_text(const PoolPlan* plan) {
   return plan->users->text;
 }
 
-/// Returns true if a server stays in the pool, but as another backend: with a new login, for
+/// Returns true if a server stays in the pool, but as another backend: with a new name, for
 /// example.
 bool renews_a_server(Backends& backends, const PoolPlan& before, const PoolPlan& after) {
   if (before.nodes == after.nodes) return false;
@@ -101,6 +103,8 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
     if (before == nullptr) continue;
     const cluster::MarkCheck& old = before->mark_check;
     link::Backend& backend = core_.backends[server->id];
+    if (needs_new_connections(*before, *server))
+      recovery_.on_new_login(backend, server->tls && !before->tls);
     // No true mark will correct the fence that a forged one has shown.
     if (old.forgeries != server->mark_check.forgeries) backend.known_fence = 0;
     // After `pool adopt`, an old connection may still lead to the address' former server.
@@ -157,7 +161,8 @@ void Relay::adopt_pool(cluster::PoolId id, Primaries::Changes& changes) {
     if (plan.follows_servers) core_.clients.on_keys_moved(id);
     core_.receivers.notify(&Receiver::on_keys_moved, id);
   }
-  if (before != nullptr && renews_a_server(core_.backends, *before, plan)) {
+  if (before != nullptr && (plan.limits.connections != before->limits.connections ||
+                            renews_a_server(core_.backends, *before, plan))) {
     core_.clients.on_keys_moved(id);  // the new connections must not overtake the old ones
   }
   if (before != nullptr &&

@@ -120,11 +120,9 @@ bool hides_data_ids(const std::vector<const cluster::Backend*>& backends) {
 
 const PlanBuilder::KnownBackend& PlanBuilder::backend_id(const relay::BackendPlan& backend,
                                                          const std::string& name) {
-  // A changed address, database, login or name of a TLS profile needs new connections, and so a new
-  // id.
-  std::string identity = backend.label + '\n' + name + '\n' + std::to_string(backend.database) +
-                         (backend.says_readonly ? "r\n" : "\n") + backend.tls.name + '\n' +
-                         backend.user + '\n' + backend.password;
+  // To a worker, a new id is another server: subscriptions end, and a shard has failed over. So the
+  // login and TLS are no part of this (relay/shared/connection_settings.h).
+  std::string identity = backend.label + '\n' + name + '\n' + std::to_string(backend.database);
   PoolIds& ids = backend_ids_[backend.pool];
   const auto [place, is_new] = ids.known.try_emplace(std::move(identity));
   KnownBackend& known = place->second;
@@ -210,8 +208,8 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     // A quorum command needs a deadline, because replicas may never reply.
     pool.limits.request_timeout = pool.limits.wait_limit();
   }
-  const bool may_migrate = is_in_cluster_ && agreed.spec.protocol == cluster::Protocol::kRedis &&
-                           !agreed.spec.is_quorum();
+  const bool ignores_names =
+      agreed.spec.protocol == cluster::Protocol::kRedis && !agreed.spec.is_quorum();
   std::map<cluster::BackendSerial, cluster::BackendId> ids;
   const std::vector<const cluster::Backend*>& backends = backends_by_pool_[agreed.serial];
   std::multiset<std::string_view> addresses;
@@ -226,8 +224,8 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     if (from.follows_busy_threshold && pool.consistency == cluster::Consistency::kAll &&
         backend.busy_threshold_ms != 0)
       one.busy_threshold = std::chrono::milliseconds(backend.busy_threshold_ms);
-    // A server keeps its id and its connections when a cutover gives it another backend's name.
-    ids[backend.serial] = add(plan, std::move(one), may_migrate ? "" : backend.spec.name);
+    // A server keeps its id and its connections when a cutover or a reload gives it another name.
+    ids[backend.serial] = add(plan, std::move(one), ignores_names ? "" : backend.spec.name);
   }
   const cluster::PoolView view = cluster::view_of(map, agreed);
   for (const cluster::BackendView& one : view.nodes) {

@@ -19,6 +19,13 @@ namespace {
 
 constexpr std::string_view kDefault = "default";
 
+/// Returns the user's line without the passwords, because a new password ends no login.
+std::string rights_of(AclUser user) {
+  user.passwords.clear();
+  user.needs_no_password = false;
+  return user.line();
+}
+
 }  // namespace
 
 void Users::begin(Session& session) {
@@ -36,7 +43,7 @@ bool Users::renew(Session& session) {
   session.restrict_commands();
   if (session.user == nullptr) return !is_named;
   if (!session.user->enabled) return false;
-  if (before != nullptr && before->line() == session.user->line()) return true;
+  if (before != nullptr && rights_of(*before) == rights_of(*session.user)) return true;
   abort_transaction(session);
   return may_keep_subscriptions(session);
 }

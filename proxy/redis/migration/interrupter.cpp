@@ -1,9 +1,11 @@
 #include "proxy/redis/migration/interrupter.h"
 
+#include <chrono>
 #include <utility>
 
 #include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/key_walk.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"
 #include "proxy/redis/migration/rerouter.h"
@@ -12,32 +14,67 @@ namespace quorate::redis {
 
 namespace {
 
+constexpr uint32_t kMoveAttempts = 10;
+constexpr base::Duration kBetweenAttempts = std::chrono::milliseconds(100);
+/// A link is dead if the error of an unblocked command takes longer.
+constexpr base::Duration kWaitForError = std::chrono::seconds(1);
+
 uint32_t number_of_link(const link::Link& link) { return static_cast<uint32_t>(link.opening()); }
 
 }  // namespace
 
 void Interrupter::interrupt(Session& session) {
+  if (Interruption* interruption = add(*session.pin)) attempt(*interruption);
+}
+
+void Interrupter::move(Session& session, bool is_suspect) {
   link::Link& pin = *session.pin;
+  Interruption* interruption = add(pin);
+  if (interruption == nullptr) return;
+  pin.retire();
+  interruption->is_move = true;
+  // A module's command may ignore CLIENT UNBLOCK.
+  interruption->is_suspect = is_suspect && wire::find_command(interruption->words[0]) != nullptr;
+  attempt(*interruption);
+}
+
+Interrupter::Interruption* Interrupter::add(link::Link& pin) {
   std::string room;
   wire::Request framed;
-  if (!frame_again(pin.front_request(relay_.chunks, room), framed)) return;
+  if (!frame_again(pin.front_request(relay_.chunks, room), framed)) return nullptr;
   pin.redis.is_interrupted = true;
   Interruption& interruption = by_link_[number_of_link(pin)];
   interruption = {.pin = &pin, .words = {framed.arguments.begin(), framed.arguments.end()}};
-  const std::vector<std::string>& words = interruption.words;
   const wire::CommandSpec* spec = wire::find_command(framed.name());
   if (spec != nullptr && spec->id == wire::RedisCommand::kXread) {
     const wire::KeyWalk keys(*spec, framed.arguments);
     const size_t streams = keys.size();
     for (const wire::KeyPosition key : keys) {
       const size_t id = key.index + streams;
-      if (id < words.size() && id <= UINT16_MAX && words[id] == "$" &&
-          ask(pin, {"XINFO", "STREAM", words[key.index]}, id)) {
-        ++interruption.open_questions;
-      }
+      if (id < interruption.words.size() && id <= UINT16_MAX) interruption.ids.push_back(id);
+    }
+  }
+  return &interruption;
+}
+
+void Interrupter::attempt(Interruption& interruption) {
+  ++interruption.attempts;
+  interruption.due = base::kNever;
+  interruption.open_questions = 0;
+  const std::vector<std::string>& words = interruption.words;
+  for (const size_t id : interruption.ids) {
+    if (words[id] == "$" &&
+        ask(*interruption.pin, {"XINFO", "STREAM", words[id - interruption.ids.size()]}, id)) {
+      ++interruption.open_questions;
     }
   }
   if (interruption.open_questions == 0) ask_to_unblock(interruption);
+}
+
+void Interrupter::try_later(Interruption& interruption, base::Duration delay) {
+  if (!interruption.is_move) return;
+  interruption.due = relay_.turn.now() + delay;
+  relay_.turn.wake_at(interruption.due);
 }
 
 bool Interrupter::ask(const link::Link& pin, const std::vector<std::string_view>& words,
@@ -56,11 +93,12 @@ bool Interrupter::ask(const link::Link& pin, const std::vector<std::string_view>
   return true;
 }
 
-void Interrupter::ask_to_unblock(const Interruption& interruption) {
+void Interrupter::ask_to_unblock(Interruption& interruption) {
   const link::Link& pin = *interruption.pin;
   // If the server cannot be asked, the runner kills the connection.
   if (pin.partly_delivered() || pin.is_gated || pin.redis.client_id == 0) return;
-  ask(pin, {"CLIENT", "UNBLOCK", std::to_string(pin.redis.client_id), "ERROR"}, 0);
+  if (!ask(pin, {"CLIENT", "UNBLOCK", std::to_string(pin.redis.client_id), "ERROR"}, 0))
+    try_later(interruption, kBetweenAttempts);
 }
 
 void Interrupter::on_reply(link::Link&, link::Pending& question, const link::ReplyPiece& piece) {
@@ -69,21 +107,67 @@ void Interrupter::on_reply(link::Link&, link::Pending& question, const link::Rep
   Interruption& interruption = found->second;
   question.kind = link::PendingKind::kDiscard;  // the ID is in the first piece
   if (question.opcode != 0) {
-    interruption.words[question.opcode] = last_id_in(piece.view()).value_or("$");
+    const auto id = last_id_in(piece.view());
+    if (!id && interruption.is_move) return;  // the command stays, so that it misses no entry
+    interruption.words[question.opcode] = id.value_or("$");
     if (--interruption.open_questions == 0) ask_to_unblock(interruption);
-  } else if (piece.view() == ":0\r\n") {
-    ask_to_unblock(interruption);  // the question has overtaken the blocking command
+  } else if (piece.view() == ":1\r\n") {
+    interruption.state = State::kWasBlocked;
+    try_later(interruption, kWaitForError);
+  } else if (piece.view() == ":0\r\n") {  // the question may have overtaken the blocking command
+    interruption.state = State::kNotBlocked;
+    interruption.is_move ? try_later(interruption, kBetweenAttempts) : ask_to_unblock(interruption);
+  }
+}
+
+void Interrupter::on_no_reply(link::Backend&, const link::Pending& question, RequestEnd) {
+  const auto found = by_link_.find(question.slot);
+  if (found != by_link_.end()) try_later(found->second, kBetweenAttempts);
+}
+
+void Interrupter::on_time() {
+  // A step may close its link, which removes the entry.
+  for (auto next = by_link_.begin(); next != by_link_.end();) {
+    const uint32_t number = next->first;
+    if (next->second.due <= relay_.turn.now()) {
+      go_on(next->second);
+    } else if (next->second.due != base::kNever) {
+      relay_.turn.wake_at(next->second.due);
+    }
+    next = by_link_.upper_bound(number);
+  }
+}
+
+void Interrupter::go_on(Interruption& interruption) {
+  link::Link& pin = *interruption.pin;
+  interruption.due = base::kNever;
+  if (pin.partly_delivered() || pin.is_gated) return;
+  if (interruption.state == State::kWasBlocked) {
+    // The link is dead, but the command has taken nothing.
+    if (!dispatch_again(interruption)) relay_.closer.give_up(pin);
+  } else if (interruption.attempts < kMoveAttempts) {
+    attempt(interruption);
+  } else if (interruption.is_suspect && interruption.state == State::kNotBlocked) {
+    relay_.closer.give_up(pin);
+  } else {
+    // A NAT may answer this with a reset. The link closes before a server's reply is read.
+    relay_.requests.append(pin, wire::encode_command({wire::own_spelling("PING")}));
   }
 }
 
 bool Interrupter::on_error(link::Link& link, const link::ReplyPiece& error) {
   const auto found = by_link_.find(number_of_link(link));
+  return found != by_link_.end() && error.view() == kUnblocked && dispatch_again(found->second);
+}
+
+bool Interrupter::dispatch_again(Interruption& interruption) {
+  link::Link& link = *interruption.pin;
   const link::Pending blocked = link.pendings().front();
   Session* session = relay_.clients.find_live(link.owner);
-  if (found == by_link_.end() || error.view() != kUnblocked || session == nullptr) return false;
+  if (session == nullptr) return false;
   // Unblocker has its own plans for a client that has left, and in a shutdown.
   if (blocked.kind == link::PendingKind::kDiscard || blocked.shape == relay::kRepeat) return false;
-  const std::vector<std::string> words = std::move(found->second.words);
+  const std::vector<std::string> words = std::move(interruption.words);
   link.pendings().front().kind = link::PendingKind::kDiscard;
   relay_.delivery.finish_request(link);
   if (blocked.kind == link::PendingKind::kReceiver) {

@@ -6,6 +6,9 @@
 // XREAD with "$" would miss the entries that are added before it blocks again. So the last ID of
 // each such stream is read first, and replaces "$". If the command is still blocked after that, it
 // has missed no entry up to this ID.
+//
+// A blocked link takes no other command. So this is also the way to test it, or to change its
+// login.
 #pragma once
 
 #include <cstdint>
@@ -24,22 +27,47 @@ class Interrupter final : public Receiver {
 
   /// See Dialect::interrupt(). REQUIRES: the pinned link is retiring.
   void interrupt(Session& session);
+  /// Moves the session's blocked command to another link, if the server allows that. With
+  /// `is_suspect`, the link counts as dead if the server has no such command.
+  /// REQUIRES: that command is the link's only request, and the session has no WATCH.
+  void move(Session& session, bool is_suspect);
   /// Returns true if the error is the result of interrupt(), and the link's request is finished.
   bool on_error(link::Link& link, const link::ReplyPiece& error);
 
   void on_reply(link::Link& link, link::Pending& question, const link::ReplyPiece& piece) override;
+  void on_no_reply(link::Backend& backend, const link::Pending& question, RequestEnd end) override;
   void on_link_closing(const link::Link& link, relay::LinkLoss loss) override;
+  void on_time() override;
 
  private:
+  /// The server's last answer to CLIENT UNBLOCK.
+  enum class State : uint8_t { kUnknown, kWasBlocked, kNotBlocked };
   struct Interruption {
     link::Link* pin = nullptr;
     std::vector<std::string> words;  ///< the blocked command
+    std::vector<size_t> ids{};       ///< XREAD: the places of the IDs in `words`
     size_t open_questions = 0;       ///< for last IDs
+
+    // Only for move(), which has no runner that kills the connection.
+    bool is_move = false;
+    bool is_suspect = false;
+    State state{};
+    uint32_t attempts = 0;
+    base::Instant due = base::kNever;  ///< of the next step
   };
+
+  /// Returns nullptr if the link does not have the bytes of its command.
+  Interruption* add(link::Link& pin);
+  void attempt(Interruption& interruption);
+  /// Calls go_on() after `delay`, but only for move().
+  void try_later(Interruption& interruption, base::Duration delay);
+  void go_on(Interruption& interruption);
+  /// Returns false if the command is left to others. Finishes the link's request.
+  bool dispatch_again(Interruption& interruption);
 
   /// Sends a question about `pin`. `word` is the place of the "$" that it is for, or 0.
   bool ask(const link::Link& pin, const std::vector<std::string_view>& words, size_t word);
-  void ask_to_unblock(const Interruption& interruption);
+  void ask_to_unblock(Interruption& interruption);
 
   Core& relay_;
   std::map<uint32_t, Interruption> by_link_;  // by the lower half of Link::opening()

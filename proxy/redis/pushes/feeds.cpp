@@ -191,6 +191,8 @@ bool Feeds::open_feed(Backend& backend) {
   // Sessions that waited for the lost connection get an error and do not wait again.
   if (relay_.turn.now() < link.times.not_before || relay_.turn.now() == feed.lost_at) return false;
   relay_.backends.open(link);
+  if (!relay_.backends.plan_of(backend.number()).password.empty())
+    send(backend, feed, {"HELLO", "3"});
   feed.behind.emplace(TopicKind::kChannel, "");
   catch_up(backend, feed);
   return true;
@@ -258,11 +260,17 @@ void Feeds::send(Backend& backend, Feed& feed, std::initializer_list<std::string
   bytes_.clear();
   wire::append_command(bytes_, words);
   relay_.requests.append(backend.feed(), bytes_);
-  if (feed.asked == feed.answered) {
+  if (feed.answered >= feed.timed) {
     feed.oldest = relay_.turn.now();
     relay_.turn.wake_in(std::min(backend.limits().wait_limit(), kSilentFeed));
   }
-  ++feed.asked;
+  feed.timed = ++feed.asked;
+}
+
+void Feeds::send_quietly(Backend& backend, std::string_view request) {
+  Feed& feed = feed_of(backend);
+  relay_.requests.append(backend.feed(), request);
+  if (feed.asked++ == feed.answered) feed.oldest = relay_.turn.now();
 }
 
 bool Feeds::publish_own(Backend& backend, std::string_view channel, std::string_view text) {
@@ -319,9 +327,11 @@ void Feeds::check_timeouts(Backend& backend) {
   Feed& feed = feed_of(backend);
   const base::Duration timeout = backend.limits().wait_limit();
   if (feed.asked == feed.answered) return;
-  if (feed.oldest + timeout <= relay_.turn.now())
-    return relay_.closer.drop(link, relay::LinkLoss::kStuck);
-  relay_.turn.wake_at(feed.oldest + timeout);
+  if (feed.answered < feed.timed) {
+    if (feed.oldest + timeout <= relay_.turn.now())
+      return relay_.closer.drop(link, relay::LinkLoss::kStuck);
+    relay_.turn.wake_at(feed.oldest + timeout);
+  }
   relay_.turn.wake_at((is_silent(backend) ? relay_.turn.now() : feed.oldest) + kSilentFeed);
   if (!is_skipped(backend)) return;
   for (const auto& [number, id] : std::exchange(feed.waiters, {})) relay_.clients.on_answer(id);
@@ -335,8 +345,13 @@ void Feeds::on_feed_lost(Backend& backend, bool misses) {
   for (const auto& [number, id] : waiters) relay_.clients.on_answer(id);
   moves_.on_feed_lost(backend);
   shards_.on_feed_lost(backend);
+  // This feed may have died long ago. A feed that was away since then cannot stand in for it.
+  const auto was_there = [&](const Backend& other) {
+    const base::Instant lost_at = feed_of(other).lost_at;
+    return lost_at == base::kNever || lost_at <= backend.feed().times.last_received;
+  };
   const bool has_others = shards_.merges(backend) || relay_.primaries.has_other_primary(backend) ||
-                          has_majority(backend.pool(), [](const Backend&) { return true; });
+                          has_majority(backend.pool(), was_there);
   if (misses && !has_others) fan_out_.close_affected_subscribers(backend);
   if (!backend.available()) return;
   constexpr base::Duration kSoon = std::chrono::milliseconds(1);
@@ -350,6 +365,8 @@ void Feeds::on_piece(link::Link& link, const link::ReplyPiece& piece) {
   Backend& backend = relay_.backends[link.backend()];
   link.requests().release_sent(relay_.chunks);
   if (feed.behind) catch_up(backend, feed);
+  // A push of RESP3 differs only in its first byte, which is in the read buffer or in a carry.
+  if (piece.first && *piece.bytes == '>') *const_cast<char*>(piece.bytes) = '*';
   if (piece.whole()) return on_feed_reply(feed, backend, piece.view());
   // Hold no more than a subscriber's output limit. A longer message closes the subscriber anyway.
   if (!feed.is_too_long) feed.held.append(piece.bytes, piece.size);

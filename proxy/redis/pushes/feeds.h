@@ -15,6 +15,8 @@
 // A Redis Cluster broadcasts each message to all nodes, so only the copy from the node with the
 // channel's slot is delivered. A shard channel is subscribed to on that node only.
 //
+// A feed with a password speaks RESP3 if it can, because RESP2 allows a subscriber no AUTH.
+//
 // Every backend gets a copy of each name, so all larger work waits for room in the feeds' queues.
 #pragma once
 
@@ -83,6 +85,9 @@ class Feeds final : public Receiver {
     return feed.asked != 0 && feed.answered == feed.asked && !feed.behind;
   }
 
+  /// Sends PING or AUTH on an open feed. The reply is dropped, and has no time limit.
+  void send_quietly(link::Backend& backend, std::string_view request);
+
   /// Takes everything that arrives on a feed.
   bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
   void on_feed_lost(link::Backend& backend, bool misses) override;
@@ -101,6 +106,7 @@ class Feeds final : public Receiver {
   struct Feed {
     uint64_t asked = 0;
     uint64_t answered = 0;
+    uint64_t timed = 0;                    // the last request that has a time limit
     base::Instant oldest{};                // start of the wait for the next reply
     base::Instant lost_at = base::kNever;  // end of the previous connection
     std::vector<uint64_t> subscribes;      // by topic: the number of its SUBSCRIBE, or 0

@@ -39,6 +39,8 @@ constexpr std::string_view kOwnWords[] = {
 };
 
 bool is_proxy_request(std::string_view line) {
+  // These are the replies to OwnCommands.
+  if (line == "+PONG\r\n" || line == "+OK\r\n" || line.starts_with('-')) return true;
   constexpr std::string_view kBehindAddress = "] ";
   const size_t at = line.find(kBehindAddress);
   if (at == std::string_view::npos) return false;

@@ -176,7 +176,9 @@ void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
 void Handshakes::on_ready(Backend& backend, Link& link) {
   link.become_ready();
   if (link.is_for_busy_server()) return turn_.attend(link);
-  if (backend.removed()) [[unlikely]]
+  const bool is_stale = link.kind() == link::LinkKind::kMain && !link.pendings().empty() &&
+                        backend.reconnects.is_stale(link.opening());
+  if (backend.removed() || is_stale) [[unlikely]]
     backend.retire(link);  // the link serves only the requests that are already queued
   const bool was_down = backend.down();
   backend.on_ready();

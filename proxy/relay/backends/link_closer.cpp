@@ -60,12 +60,31 @@ void LinkCloser::drop(Link& link, LinkLoss loss) {
     backends_.open(link);
   }
 
+  // A client may try again before the control thread has told the workers of this loss.
+  const bool is_silent = loss == LinkLoss::kStuck;
+  if (served && (is_silent || (loss == LinkLoss::kClosed && link.is_lent())))
+    close_idle_links(backend, is_silent);
   if (!backend.available()) refuse_waiters(backend);
   if (backend.down()) turn_.wake_at(backend.retry_at());
   links_.serve_side_waiters(backend);
   links_.wake_queue_waiters(backend);
   links_.dismiss_waiters(link);
   if (!backend.waiters.for_pin.empty()) links_.wake_pin_waiters(backend);
+}
+
+void LinkCloser::close_idle_links(Backend& backend, bool is_silent) {
+  const bool is_quorum = pools_[backend.pool()].plan->is_quorum();
+  for (Link* link : backend.links()) {
+    if (link->state() != LinkState::kReady || !link->pendings().empty()) continue;
+    // A short request_timeout must not make a slow server's connections start again and again.
+    const bool is_idle = turn_.now() - link->times.last_received >= kIdleLink;
+    const bool is_free = link->is_lent() && link->owner == base::SlabId{};
+    const bool is_shared =
+        link->kind() == link::LinkKind::kMain || link->kind() == link::LinkKind::kUrgent;
+    // A PING finds a reset at once, and keeps a connection that a new one might not replace.
+    const bool gets_ping = !is_silent && link->speaks_resp() && !is_quorum;
+    if (is_free ? is_idle || !is_silent : is_shared && is_idle && !gets_ping) give_up(*link);
+  }
 }
 
 void LinkCloser::record(Link& link, LinkLoss loss, bool served) {

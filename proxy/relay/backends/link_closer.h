@@ -67,6 +67,9 @@ class LinkCloser : LinkCloserDependencies {
   void drop(link::Link& link, LinkLoss loss);
   /// Drops a link that the proxy no longer wants. This is not counted as a failure of the backend.
   void give_up(link::Link& link) { drop(link, LinkLoss::kUnwanted); }
+  /// Closes the links that hold no state and no request, because they may be as dead as another
+  /// connection to the backend. Heartbeats (proxy/redis/links/) tests the others.
+  void close_idle_links(link::Backend& backend, bool is_silent);
   /// Ends a request without a reply: sends its client an error, or calls its receiver.
   void end_request(link::Backend& backend, const link::Pending& pending, RequestEnd end);
   /// Tells the other workers when this one has last heard the server. Returns the latest such time.
@@ -88,6 +91,8 @@ class LinkCloser : LinkCloserDependencies {
  private:
   /// A connection that is lost at a lower age causes a backoff, unless it was useful.
   static constexpr base::Duration kYoungLink = std::chrono::seconds(1);
+  /// A link that has been silent for less than this is in use.
+  static constexpr base::Duration kIdleLink = std::chrono::seconds(1);
 
   static void count_end(link::Backend& backend, const link::Pending& pending, RequestEnd end);
   /// Counts and reports the loss, and starts a backoff. `served` means that the link was ready.

@@ -34,6 +34,12 @@ void LinkRecovery::on_news(cluster::BackendId id, BackendNews news) {
     case BackendNews::kReadonly: renew_links(*subject); break;
     case BackendNews::kReplaced: close_stale_links(*subject); break;
     case BackendNews::kNewAddress: leave_address(*subject); break;
+    case BackendNews::kConnectionClosed:
+    case BackendNews::kConnectionSilent:
+      closer_.close_idle_links(*subject, news == BackendNews::kConnectionSilent);
+      receivers_.notify(&Receiver::on_dead_connection, *subject,
+                        news == BackendNews::kConnectionSilent);
+      break;
   }
 }
 
@@ -200,6 +206,14 @@ void LinkRecovery::on_new_users(Backend& backend) {
   for (Link* link : open_links_of(backend)) {
     if (link->kind() == link::LinkKind::kMain || link->is_lent()) replace_link(backend, *link);
   }
+}
+
+void LinkRecovery::on_new_login(Backend& backend, bool were_plain) {
+  backend.reconnects.force(backends_.last_opening());
+  backend.last_refusal.clear();
+  reconnect_now(backend);
+  on_new_users(backend);
+  receivers_.notify(&Receiver::on_new_login, backend, were_plain);
 }
 
 void LinkRecovery::replace_link(Backend& backend, Link& link) {

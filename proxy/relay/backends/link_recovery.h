@@ -46,6 +46,9 @@ class LinkRecovery : LinkRecoveryDependencies {
   void on_primaries_changed(const Primaries::Changes& changes);
   /// Replaces the links that the backend's only user has had, after their last replies.
   void on_new_users(link::Backend& backend);
+  /// Replaces the links that hold no client's state, after their last replies, because
+  /// needs_new_connections(). Reauthenticator (proxy/redis/links/) has the others.
+  void on_new_login(link::Backend& backend, bool were_plain);
   /// Closes the links that wait without a time limit. An ejected backend may be frozen with open
   /// connections, and these links would then wait for ever. A link stays if it has received
   /// bytes after `unless_heard_after`.

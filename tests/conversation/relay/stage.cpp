@@ -521,6 +521,8 @@ bool Stage::tell_news(std::string_view text) {
   const std::map<std::string_view, relay::BackendNews> names{
       {"answers", relay::BackendNews::kAnswers},
       {"unreachable", relay::BackendNews::kUnreachable},
+      {"closed", relay::BackendNews::kConnectionClosed},
+      {"silent", relay::BackendNews::kConnectionSilent},
       {"readonly", relay::BackendNews::kReadonly},
       {"new-address", relay::BackendNews::kNewAddress},
       {"replaced", relay::BackendNews::kReplaced}};

@@ -182,7 +182,7 @@ class Traffic(TlsTest):
         wait_until(lambda: proxy.backend_state(dead.address) == "ejected", "the dead server's ejection")
         self.assertNotEqual(proxy.backend_state(busy.address), "ejected")
 
-    def test_a_reload_renews_certificates_and_only_another_name_replaces_connections(self):
+    def test_a_reload_renews_certificates_and_only_another_name_or_ca_replaces_connections(self):
         server = self.secured(*MUTUAL)
         other = self.ca.issue("other")
         self.profiles["other"] = other.profile()
@@ -207,9 +207,12 @@ class Traffic(TlsTest):
         wait_until(lambda: connection() != first, "a connection with the other profile")
 
         second = connection()
-        self.renew_all([watcher], self.own, other)
+        other.replace_with(self.ca.issue("renewed"))
         self.ok(proxy.reload())
         self.assertEqual(connection(), second)
+        self.renew_all([watcher], self.own, other)
+        self.ok(proxy.reload())
+        self.assertNotEqual(connection(), second)
         watcher.ask("CLIENT", "KILL", "TYPE", "normal")
         wait_until(lambda: not isinstance(client.ask("GET", "k"), Error), "a connection with the new certificates")
         wait_until(lambda: b"cmd=ping" in watcher.ask("CLIENT", "LIST"), "a probe with the new certificates")

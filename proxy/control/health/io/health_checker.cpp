@@ -33,6 +33,18 @@ std::string_view why(const relay::LinkEvent& event) {
   return "?";
 }
 
+auto dead_connections_in(const std::vector<relay::LinkEvent>& events) {
+  std::set<std::pair<cluster::BackendId, relay::BackendNews>> dead;
+  for (const relay::LinkEvent& event : events) {
+    if (event.kind != relay::LinkEvent::Kind::kLost) continue;
+    if (event.loss == relay::LinkLoss::kClosed)
+      dead.emplace(event.backend, relay::BackendNews::kConnectionClosed);
+    if (event.loss == relay::LinkLoss::kStuck)
+      dead.emplace(event.backend, relay::BackendNews::kConnectionSilent);
+  }
+  return dead;
+}
+
 }  // namespace
 
 HealthChecker::HealthChecker(const HealthCheckerDependencies& dependencies, io::ReadBuffer& buffer,
@@ -231,6 +243,7 @@ void HealthChecker::notify_workers(cluster::BackendId id, relay::BackendNews new
 void HealthChecker::on_link_events(uint32_t worker, const std::vector<relay::LinkEvent>& events) {
   if (phase_ == Phase::kStopping) return;  // the membership is closed
   if (is_silenced()) return;
+  for (const auto& [id, news] : dead_connections_in(events)) notify_workers(id, news);
   for (const relay::LinkEvent& event : events) {
     const std::string label = topology_.label_of(event.backend);
     const std::string pool = topology_.pool_of(event.backend);
@@ -303,7 +316,7 @@ void HealthChecker::readmit_if_steady(cluster::BackendId id) {
   const relay::BackendPlan* backend = topology_.find_backend(id);
   if (!is_alone_ || phase_ == Phase::kStopping || backend == nullptr || backend->is_placeholder())
     return;
-  // A backend with a new login has a new id, under which Health has never ejected it.
+  // A backend with a new database has a new id, under which Health has never ejected it.
   const bool waits = backend->state == cluster::BackendState::kJoining ||
                      (backend->state == cluster::BackendState::kEjected &&
                       !topology_.map().backends.at(backend->serial).by_operator);

@@ -15,6 +15,7 @@
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
 #include "proxy/common/timer.h"
+#include "proxy/relay/shared/connection_settings.h"
 
 namespace quorate::control {
 
@@ -66,6 +67,7 @@ struct Prober::Probe {
   bool has_missed = false;             // a round or connection failed since the last reply
   base::Instant asked = base::kNever;  // send time of the unanswered request
   enum class TcpCheck : uint8_t { kNotTried, kTried, kAccepted } tcp_check = TcpCheck::kNotTried;
+  std::optional<relay::BackendNews> death;  // of a connection; told when the server answers again
   bool is_accepting = false;  // a TCP check has succeeded while a TLS connection was being made
 
   bool lacks_dns = false;   // the last dial has ended in its lookup, perhaps after its round
@@ -129,6 +131,13 @@ void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
       if (agreed != known.target.backend->run_id && !agreed.starts_with(known.run_id)) {
         known.reconnects = true;
       }
+      if (relay::needs_new_connections(*known.target.backend, *target.backend)) {
+        if (known.in_round || known.asked != base::kNever) {
+          known.reconnects = true;
+        } else {
+          disconnect(known);
+        }
+      }
       const base::Duration ordered_timeout = known.target.timeout;
       known.target = target;
       if (known.order != 0) known.target.timeout = ordered_timeout;
@@ -173,6 +182,7 @@ void Prober::give_up(cluster::BackendId id) {
   Probe* probe = find(id);
   if (probe == nullptr) return;
   disconnect(*probe);
+  probe->death = relay::BackendNews::kConnectionSilent;
   probe->outage.on_broken_link();
   on_news_(id, relay::BackendNews::kUnreachable);
 }
@@ -451,6 +461,8 @@ void Prober::on_end(io::Stream& stream, int status) {
   base::Error why = client::why_server_ended(stream, status);
   // A close between two rounds is no failure: the next round reconnects and decides.
   probe.has_missed = true;
+  if (probe.link().state() == link::LinkState::kReady && !probe.death)
+    probe.death = relay::BackendNews::kConnectionClosed;
   hurry(probe.target.backend->id);
   refuse(probe, std::move(why));
 }
@@ -462,6 +474,8 @@ void Prober::succeed(Probe& probe) {
   if (std::exchange(probe.has_missed, false)) {
     on_news_(probe.target.backend->id, relay::BackendNews::kAnswers);
   }
+  if (const auto death = std::exchange(probe.death, std::nullopt))
+    on_news_(probe.target.backend->id, *death);
   if (probe.in_round) end_round(probe, std::nullopt);
 }
 
@@ -483,7 +497,10 @@ void Prober::miss(Probe& probe, Symptom symptom, base::Error why) {
     }
   } else if (probe.asked != base::kNever) {
     const bool is_stuck = failed ? now - probe.asked >= kFailedSilence : probe.outage.is_overdue();
-    if (is_stuck) disconnect(probe);
+    if (is_stuck) {
+      probe.death = relay::BackendNews::kConnectionSilent;
+      disconnect(probe);
+    }
   }
   end_round(probe, std::move(why));
 }

@@ -21,7 +21,7 @@ void make_quorum_pool(IncidentScene& scene, int count) {
   for (const auto& [serial, backend] : scene.map.backends) pool.backends.push_back(backend.spec);
   pool.spec.consistency = cluster::Consistency::kQuorum;
   pool.spec.replicas = 3;
-  scene.map = {};
+  scene.clear_map();
   scene.apply(cluster::FoundCluster{{1, 1}});
   scene.apply(pool);
   for (int number = 1; number <= count; ++number) {

@@ -41,6 +41,11 @@ class IncidentScene {
     const auto done = cluster::apply(map, map.index + 1, change);
     REQUIRE_MESSAGE(done.ok(), done.error().text);
   }
+  /// Begins another cluster, whose backends get the same ids.
+  void clear_map() {
+    map = {};
+    builder_ = PlanBuilder();
+  }
   void adopt(bool is_live = true) {
     plan = builder_.build(settings_, map);
     map_reporter.on_plan(std::make_shared<const cluster::ClusterMap>(map), *plan, is_live, now_ms,
