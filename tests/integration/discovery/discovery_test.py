@@ -210,6 +210,21 @@ class Cluster(RedisNodes):
             client.ask("SPUBLISH", "shard", "s")
             self.assertEqual(subscriber.read(), [b"smessage", b"shard", b"s"])
 
+            # Another `reads` changes the handshake, but no subscription.
+            def feeds():
+                return [
+                    [line.split()[0] for line in one.ask("CLIENT", "LIST", "TYPE", "pubsub").splitlines()]
+                    for one in self.clients
+                ]
+
+            before = feeds()
+            with open(proxy.config, "a") as file:
+                file.write('reads = "replica"\n')
+            self.assertEqual(proxy.reload().returncode, 0)
+            client.ask("SPUBLISH", "shard", "t")
+            self.assertEqual(feeds(), before)
+            self.assertEqual(subscriber.read(), [b"smessage", b"shard", b"t"])
+
     def test_bad_answers_are_told_and_nobody_waits_for_ever(self):
         server = self.redis()
         proxy = self.quorate({"p": {"discovery": "cluster", "backends": [server.address]}}, ready=False)
