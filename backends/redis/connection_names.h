@@ -19,6 +19,8 @@ namespace quorate::redis {
 inline constexpr std::string_view kWorkerName = "q:proxy:";
 inline constexpr std::string_view kCopierName = "q:copier:";
 inline constexpr std::string_view kLeaderName = "q:leader:";
+/// The name of a connection that inspects a server. A plan does not take it for a foreign client.
+inline constexpr std::string_view kInspectorName = "q:inspector";
 /// The name of `quorate backup` and its like at a pool.
 inline constexpr std::string_view kCommandLineName = "q:cli";
 

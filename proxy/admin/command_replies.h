@@ -125,8 +125,10 @@ struct SweptServerReply {
   uint64_t deleted = 0;
   bool partial = false;
   std::string problem{};
+  std::string databases{};  ///< a sentence, if the server has keys in further databases
 
-  JSON_FIELDS(address, keys, orphans, returning, leaving, deleted, defaulted(partial), problem)
+  JSON_FIELDS(address, keys, orphans, returning, leaving, deleted, defaulted(partial), problem,
+              omit_empty(databases))
 };
 
 struct SweepReply {

@@ -4,6 +4,7 @@
 
 #include "backends/io/resolved_addresses.h"
 #include "backends/memcached/handshake.h"
+#include "backends/redis/connection_names.h"
 #include "backends/redis/handshake.h"
 #include "backends/wire/resp_reply.h"
 #include "backends/wire/resp_write.h"
@@ -156,6 +157,10 @@ std::vector<std::string> BlockingClient::exchange(const redis::Pipeline& command
 BlockingClient log_in(const config::BackendSettings& server, config::Protocol protocol,
                       base::Duration timeout) {
   return {server.address, protocol, {.user = server.user, .password = server.password}, timeout};
+}
+
+void name_as_inspector(BlockingClient& connection) {
+  connection.ask({"HELLO", "2", "SETNAME", redis::kInspectorName});
 }
 
 std::string login_request(config::Protocol protocol, const std::string& user,

@@ -102,6 +102,9 @@ class BlockingClient {
 /// Returns a connection with the handshake and the login of `server`, in database 0.
 BlockingClient log_in(const config::BackendSettings& server, config::Protocol protocol,
                       base::Duration timeout);
+/// Call this on a connection to a Redis that reads or writes keys, or selects a database. A plan
+/// would otherwise take it for a foreign client. A refusal is ignored.
+void name_as_inspector(BlockingClient& connection);
 /// Returns the request with which an application logs in: AUTH, or the "set" of memcached's text
 /// protocol. It gets one reply.
 std::string login_request(config::Protocol protocol, const std::string& user,

@@ -57,6 +57,17 @@ bool is_unchanged(const T& before, const T& after) {
   }
 }
 
+template <class T>
+std::string change_text(const T& before, const T& after) {
+  return text_of(before) + " -> " + text_of(after);
+}
+
+/// Without a `db`, a connection is in database 0.
+std::string change_text(std::optional<uint32_t> before, std::optional<uint32_t> after) {
+  if (before.value_or(0) == after.value_or(0)) return text_of(before) + " -> " + text_of(after);
+  return change_text(before.value_or(0), after.value_or(0));
+}
+
 /// Returns ", valid until …" for the own certificate, if the profile has one.
 std::string validity(const TlsSettings& settings) {
   const auto& profile = settings.loaded.profile;
@@ -107,8 +118,7 @@ class Comparison {
   template <class Owner, class Member>
   void compare_member(const Owner& before, const Owner& after, Member member, const Line& line) {
     if (is_unchanged(field_of(before, member), field_of(after, member))) return;
-    std::string what =
-        text_of(field_of(before, member)) + " -> " + text_of(field_of(after, member));
+    std::string what = change_text(field_of(before, member), field_of(after, member));
     if (line.secret) {
       what = "changed (secret)";
       if constexpr (std::is_same_v<Member, std::string Owner::*>) {

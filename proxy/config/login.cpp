@@ -37,7 +37,8 @@ Address with_tls(const PoolSettings& pool, Address address, std::string_view nam
   return address;
 }
 
-uint32_t database_for(const PoolSettings& pool, const Address& address, std::string_view name) {
+std::optional<uint32_t> database_for(const PoolSettings& pool, const Address& address,
+                                     std::string_view name) {
   if (const BackendSettings* listed = entry_at(pool, address, name)) return listed->db;
   const auto named = std::ranges::find(pool.backends, name, &BackendSettings::name);
   const BackendSettings* own = named != pool.backends.end() ? &*named : origin_of(pool, name);

@@ -3,6 +3,7 @@
 // at any address.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -31,6 +32,7 @@ Address with_tls(const PoolSettings& pool, Address address, std::string_view nam
 bool has_backend_tls(const PoolSettings& pool);
 
 /// Returns the `db` of the backend `name` at `address`. An unlisted one gets the first backend's.
-uint32_t database_for(const PoolSettings& pool, const Address& address, std::string_view name);
+std::optional<uint32_t> database_for(const PoolSettings& pool, const Address& address,
+                                     std::string_view name);
 
 }  // namespace quorate::config

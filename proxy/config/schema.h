@@ -105,8 +105,8 @@ struct FieldTypes<RuleSettings> {
 };
 template <>
 struct FieldTypes<BackendSettings> {
-  using Type =
-      MemberOf<BackendSettings, bool, uint32_t, std::string, Address, std::optional<Address>>;
+  using Type = MemberOf<BackendSettings, bool, uint32_t, std::optional<uint32_t>, std::string,
+                        Address, std::optional<Address>>;
 };
 
 /// Returns the field of `owner` that `member` points to. A pool's limits lie one level deeper.

@@ -97,7 +97,8 @@ struct BackendSettings {
   uint32_t weight = 1;  ///< 1..ring::max_weight()
   std::string zone{};
   bool spare = false;  ///< used only in place of an ejected backend
-  uint32_t db = 0;     ///< redis only
+  /// Redis only. If it is set, the pool has only this database of the server, also if that is 0.
+  std::optional<uint32_t> db{};
   std::string user{};
   std::string password{};
   std::string shard{};  ///< the name of the server's shard; empty if that is `name`
@@ -109,6 +110,8 @@ struct BackendSettings {
   bool operator==(const BackendSettings&) const = default;
 
   const std::string& shard_name() const { return shard.empty() ? name : shard; }
+  /// Returns the database in which each connection begins.
+  uint32_t database() const { return db.value_or(0); }
 };
 
 /// One [[pool.NAME.rule]]. It sets either `consistency` or `pool`.

@@ -25,6 +25,8 @@ std::string text_of(const T& value) {
     return value ? "true" : "false";
   } else if constexpr (std::is_same_v<T, std::optional<bool>>) {
     return value ? text_of(*value) : "its default";
+  } else if constexpr (std::is_same_v<T, std::optional<uint32_t>>) {
+    return value ? text_of(*value) : "not set";
   } else if constexpr (std::is_same_v<T, uint32_t>) {
     return std::to_string(value);
   } else if constexpr (std::is_same_v<T, uint64_t>) {
@@ -72,7 +74,7 @@ std::string toml_of(const T& value) {
     for (const std::string& one : value) list += (list.empty() ? "" : ", ") + literal(one);
     return "[" + list + "]";
   } else if constexpr (std::is_same_v<T, bool> || std::is_same_v<T, std::optional<bool>> ||
-                       std::is_same_v<T, uint32_t>) {
+                       std::is_same_v<T, uint32_t> || std::is_same_v<T, std::optional<uint32_t>>) {
     return text_of(value);
   } else {
     return literal(text_of(value));

@@ -51,6 +51,9 @@ class ValueReader {
     read(value, field, target.emplace());
   }
   void read(const Value& value, const Field& field, uint32_t& target);
+  void read(const Value& value, const Field& field, std::optional<uint32_t>& target) {
+    read(value, field, target.emplace());
+  }
   void read(const Value& value, const Field& field, uint64_t& target);
   void read(const Value& value, const Field& field, Duration& target);
   void read(const Value& value, const Field& field, FileMode& target);

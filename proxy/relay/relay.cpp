@@ -32,6 +32,28 @@ bool renews_a_server(Backends& backends, const PoolPlan& before, const PoolPlan&
       after.nodes, [&](cluster::BackendId id) { return former.contains(backends[id].label()); });
 }
 
+/// A pool that gets a `db` loses its other databases. No migration would take their keys along.
+void close_clients_in_lost_databases(Core& core, const ServingPlan& former) {
+  const ServingPlan& plan = core.pools.plan();
+  for (const auto& pool : plan.pools) {
+    const PoolPlan* before = pool != nullptr ? former.find_pool(pool->id) : nullptr;
+    if (before == nullptr || !plan.names_databases(*pool) || former.names_databases(*before))
+      continue;
+    std::vector<Session*> lost;
+    core.clients.for_each([&](Session& session) {
+      if (session.listener_pool == pool->id && !session.dead &&
+          link::database_of(session.database) != 0) {
+        lost.push_back(&session);
+      }
+    });
+    for (Session* session : lost) {
+      core.clients.report_limit(*session, link::ClientLimit::kDatabase,
+                                "the client was closed, because it has selected another database");
+      core.clients.kill(*session);
+    }
+  }
+}
+
 }  // namespace
 
 Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
@@ -91,6 +113,7 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
     if (plan->pools[id] != nullptr) adopt_pool(id, changes);
   }
   for (link::Backend* backend : with_new_users) recovery_.on_new_users(*backend);
+  if (former != nullptr) close_clients_in_lost_databases(core_, *former);
   if (former != nullptr && former->drill.secret != plan->drill.secret) {
     for (Session* canary : core_.clients.on_drill_changed()) core_.clients.kill(*canary);
   }

@@ -234,7 +234,7 @@ class Applier {
     return is_reload(plan_.steps.front()) && pool != nullptr &&
            (!pool->backend_tls.name.empty() || !pool->rename_commands.empty() ||
             std::ranges::any_of(pool->backends, [](const config::BackendSettings& one) {
-              return !one.password.empty() || !one.tls.empty() || one.db != 0;
+              return !one.password.empty() || !one.tls.empty() || one.db.has_value();
             }));
   }
 

@@ -125,6 +125,9 @@ int run_orphans(const ChangeOptions& options, std::ostream& out, std::ostream& e
                std::to_string(server.deleted)});
   }
   write(table, servers, options.form, out);
+  for (const SweptServerReply& server : servers) {
+    if (!server.databases.empty()) err << server.databases << "\n";
+  }
   const int code = print_sweep_problems(servers, err);
   if (!is_too_early || !options.request.deletes_orphans) return code;
   err << "quorate: a backend is still joining and will leave more orphans. Repeat this when it is "
@@ -161,6 +164,9 @@ KeysInPlan keys_in_plan(const ChangeOptions& options, const control::OperatorReq
                            ? "all orphans are deleted, before the change and after it"
                            : "orphans are deleted only with --delete-orphans, or by quorate "
                              "backend orphans --delete");
+  }
+  for (const SweptServerReply& server : servers) {
+    if (!server.databases.empty()) lines.push_back(server.databases);
   }
   if (is_partial) {
     lines.push_back(

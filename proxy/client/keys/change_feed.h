@@ -52,6 +52,7 @@ class ChangeFeed {
 
   /// Returns true if the key is among the keys, or there is a gap.
   bool covers(const std::string& key) const { return gap_ || keys_.contains(key); }
+  bool is_empty() const { return !gap_ && keys_.empty(); }
   bool is_half_full() const { return bytes_ > max_bytes_ / 2; }
   bool has_gap() const { return gap_.has_value(); }
   Words take_keys();

@@ -23,6 +23,8 @@ class Keyspace {
 
   const std::string& name() const { return server_.name(); }
   const std::string& client_command() const { return server_.client_command(); }
+  /// See Endpoint::hides_misses.
+  void hide_misses() { server_.hide_misses(); }
   /// Returns the reply to one command, which may be an error.
   RespTree ask(uint32_t database, const Words& command);
   /// Like ask(), but throws if the reply is an error.

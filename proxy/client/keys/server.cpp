@@ -4,6 +4,7 @@
 #include <array>
 
 #include "backends/link/error_replies.h"
+#include "backends/redis/events/keyspace_event.h"
 #include "backends/redis/info.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/error.h"
@@ -54,7 +55,7 @@ void Server::abandon(std::string_view error, std::string_view subject) {
 
 void Server::send(std::string_view requests, size_t count) {
   connection();
-  write(requests);
+  endpoint_.hides_misses ? write(redis::without_key_misses(requests)) : write(requests);
   unread_ = count;
 }
 

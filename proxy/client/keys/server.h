@@ -78,6 +78,7 @@ struct Endpoint {
   bool connects_once = false;
   /// Reads do not count as uses of a key, if the server has CLIENT NO-TOUCH (Redis 7.2).
   bool is_no_touch = false;
+  bool hides_misses = false;  ///< the read of a missing key makes no `keymiss` event
   std::string connection_name{};
   std::string client_command = "CLIENT";  ///< differs after `rename-command`
   std::shared_ptr<Canceller> canceller{};
@@ -93,6 +94,8 @@ class Server {
   const std::string& name() const { return endpoint_.name; }
   bool is_byzantine() const { return endpoint_.is_byzantine; }
   const std::string& client_command() const { return endpoint_.client_command; }
+  /// See Endpoint::hides_misses.
+  void hide_misses() { endpoint_.hides_misses = true; }
   /// Chooses the database of the following commands.
   void use(uint32_t database) { wanted_database_ = database; }
 

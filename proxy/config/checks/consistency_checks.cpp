@@ -41,7 +41,7 @@ void check_quorum_backends(const PoolSettings& pool, const TableFindings& table)
                                 " replicas; each replica needs its own backend");
   }
   for (size_t i = 0; i < pool.backends.size(); ++i) {
-    if (pool.backends[i].db == 0) continue;
+    if (pool.backends[i].database() == 0) continue;
     table.backend(i).error("db",
                            "db: a quorum pool uses only database 0 of its servers; the pool's "
                            "\"database\" is the number that clients select");
@@ -79,7 +79,7 @@ void check_shard(const PoolSettings& pool, const TableFindings& table,
     if (one.weight != first.weight) {
       table.backend(i).error("weight", "weight: the servers of a shard must have the same weight");
     }
-    if (one.db != first.db) {
+    if (one.database() != first.database()) {
       table.backend(i).error("db", "db: the servers of a shard must use the same database");
     }
     const bool replicates = pool.protocol == Protocol::kRedis && servers.size() > 1;

@@ -129,7 +129,7 @@ void check_encryption_under_rules(const Settings& settings, const PoolSettings& 
 
 bool share_a_database(const PoolSettings& pool, const PoolSettings& other) {
   const auto is_same = [](const BackendSettings& ours, const BackendSettings& theirs) {
-    return ours.address == theirs.address && ours.db == theirs.db;
+    return ours.address == theirs.address && ours.database() == theirs.database();
   };
   return std::ranges::find_first_of(pool.backends, other.backends, is_same) != pool.backends.end();
 }

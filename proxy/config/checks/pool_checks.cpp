@@ -41,7 +41,7 @@ void check_database(const PoolSettings& pool, const TableFindings& table) {
   if (!table.are_valid({"database", "consistency", "discovery", "backends"})) return;
   const bool has_one =
       pool.is_quorum() || pool.discovery == Discovery::kCluster ||
-      std::ranges::any_of(pool.backends, [](const auto& one) { return one.db != 0; });
+      std::ranges::any_of(pool.backends, [](const auto& one) { return one.db.has_value(); });
   if (pool.limits.database == 0 || has_one) return;
   table.error("database",
               "database: the clients of this pool can select every database of its servers; to "
@@ -228,7 +228,7 @@ void check_names(const PoolSettings& pool, const TableFindings& table) {
     message += "; the other is on line ";
     message += std::to_string(table.backend(found->second).line());
     // A repeated server is a duplicate line. Two different servers need different names.
-    const bool twice = first.address == second.address && first.db == second.db;
+    const bool twice = first.address == second.address && first.database() == second.database();
     if (!twice) message += "; give each backend its own \"name\"";
     table.backend(i).error("name", message);
   }
@@ -248,7 +248,7 @@ void check_addresses(const PoolSettings& pool, const TableFindings& table) {
     }
     const auto earlier = pool.backends.begin() + static_cast<std::ptrdiff_t>(i);
     const auto twin = std::find_if(pool.backends.begin(), earlier, [&](const auto& backend) {
-      return backend.address == later.address && backend.db == later.db &&
+      return backend.address == later.address && backend.database() == later.database() &&
              backend.name != later.name;
     });
     if (twin != earlier) {

@@ -187,7 +187,7 @@ class PoolWriter {
   /// Returns the ", db = N" that redis_db adds to each backend, or an empty string.
   std::string database() {
     const uint32_t number = pool_.redis_db.value_or(0);
-    if (number == 0) return "";
+    if (number == 0) return pool_.redis_db && redis() ? ", db = 0" : "";
     if (!redis()) {
       remark({"redis_db has no effect on a pool of memcached servers."});
       return "";

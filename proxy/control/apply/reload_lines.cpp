@@ -26,6 +26,7 @@ namespace {
 
 constexpr const char* kAfterRenaming = "  (when quorate apply changes its name)";
 constexpr const char* kOnlyForClients = "  (only the name that clients ask for)";
+constexpr const char* kSameDatabase = "  (database 0 stays; with a db, clients can use no other)";
 /// The agreed keys that have no row in agreed_settings().
 constexpr std::array kAgreedPoolKeys{"consistency", "replicas", "rule",  "backends",
                                      "compress",    "encrypt",  "lease", "near_cache"};
@@ -91,6 +92,21 @@ bool renames_emulated_primary(const config::Change& change, const config::Settin
   });
 }
 
+/// Returns true if the change only writes or removes `db = 0`. A client of another database is
+/// then closed, so it misses no key silently.
+bool keeps_database(const config::Change& change, const config::Settings& running,
+                    const config::Settings& wanted) {
+  const auto is_zero_in = [&change](const config::Settings& settings) {
+    return std::ranges::any_of(settings.pools, [&change](const config::PoolSettings& pool) {
+      return std::ranges::any_of(pool.backends, [&](const config::BackendSettings& entry) {
+        return entry.database() == 0 &&
+               change.path == fmt::format("pool.{}.backends[{}].db", pool.name, entry.name);
+      });
+    });
+  };
+  return change.path.ends_with("].db") && is_zero_in(running) && is_zero_in(wanted);
+}
+
 void add_listener_lines(const config::Settings& running, const config::PoolSettings& pool,
                         std::vector<std::string>& lines) {
   for (const config::PoolSettings& old : running.pools) {
@@ -107,7 +123,7 @@ void add_listener_lines(const config::Settings& running, const config::PoolSetti
 uint32_t database_of(const config::PoolSettings& pool, const std::string& address,
                      const std::string& name) {
   const auto parsed = config::parse_address(address);
-  return parsed.ok() ? config::database_for(pool, parsed.value(), name) : 0;
+  return parsed.ok() ? config::database_for(pool, parsed.value(), name).value_or(0) : 0;
 }
 
 /// The two files alone do not show all: a backend may get a new name, or have no entry.
@@ -140,7 +156,7 @@ DatabaseLine database_line(const config::PoolSettings& pool, const config::Backe
   const auto hash = [&pool](const std::string& text) {
     return fmt::format("{:016x}", ring::hash_of(ring::HashKind::kXxh3, pool.name + "\n" + text));
   };
-  return {hash(entry.address.text()), hash(entry.name), std::to_string(entry.db)};
+  return {hash(entry.address.text()), hash(entry.name), std::to_string(entry.database())};
 }
 
 std::vector<DatabaseLine> database_lines_in(std::string_view text) {
@@ -183,7 +199,8 @@ bool has_left(const config::BackendSettings& old, const cluster::BackendSpec& ba
     has_address = true;
   }
   return !has_address ||
-         (old.name == backend.name && config::database_for(next, old.address, old.name) != old.db);
+         (old.name == backend.name &&
+          config::database_for(next, old.address, old.name).value_or(0) != old.database());
 }
 
 /// Only a cluster rolls key policies out, and it keeps no pool with discovery.
@@ -229,7 +246,7 @@ void keep_leaving_keys(const config::PoolSettings& old, const cluster::KeyPolici
 }  // namespace
 
 bool redirects_pool(const std::string& line) {
-  if (line.ends_with(kOnlyForClients)) return false;
+  if (line.ends_with(kOnlyForClients) || line.ends_with(kSameDatabase)) return false;
   const std::string path = line.substr(0, line.find(": "));
   return base::tells_of(line, base::ErrorKind::kNewDnsName) ||
          std::ranges::any_of(std::array{"].db", ".discovery", ".sentinel_name", ".resolve"},
@@ -267,7 +284,7 @@ std::optional<std::string> changed_database(std::string_view former,
     for (const config::BackendSettings& entry : pool.backends) {
       if (const DatabaseLine* was = replaced_line(database_line(pool, entry), known, present)) {
         return fmt::format("a server of pool {} has had db {}, and the file says {}", pool.name,
-                           was->db, entry.db);
+                           was->db, entry.database());
       }
     }
   }
@@ -307,6 +324,7 @@ std::vector<std::string> reload_lines(const config::Settings& running,
       lines.push_back(is_grouped ? line_in_cluster(change, running.cluster, map, drift)
                                  : config::render(change));
       if (renames_emulated_primary(change, wanted)) lines.back() += kOnlyForClients;
+      if (keeps_database(change, running, wanted)) lines.back() += kSameDatabase;
     }
   }
   for (const config::PoolSettings& pool : wanted.pools) {

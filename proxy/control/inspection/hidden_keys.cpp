@@ -29,7 +29,7 @@ std::set<uint32_t> foreign_databases_of(const config::Settings& settings,
     for (const config::BackendSettings& other : pool.backends) {
       if (&other != &server && other.address.port == server.address.port &&
           other.address.text() == server.address.text()) {
-        databases.insert(other.db);
+        databases.insert(other.database());
       }
     }
   }
@@ -68,7 +68,7 @@ std::vector<KeySample> servers_to_sample(const config::Settings& settings,
   for (size_t i = 0; i < std::min(pool.backends.size(), kMaxSampledServers); ++i) {
     const config::BackendSettings& server = pool.backends[i];
     KeySample sample{.server = server, .foreign_databases = foreign_databases_of(settings, server)};
-    if (!server.spare && !sample.foreign_databases.contains(server.db))
+    if (!server.spare && !sample.foreign_databases.contains(server.database()))
       samples.push_back(std::move(sample));
   }
   return samples;

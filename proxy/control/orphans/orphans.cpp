@@ -1,14 +1,50 @@
 #include "proxy/control/orphans/orphans.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "backends/redis/connection_names.h"
 #include "backends/redis/lease_script.h"
+#include "backends/redis/pipeline.h"
+#include "backends/wire/redis_commands.h"
+#include "consensus/base/format.h"
+#include "consensus/base/text.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/mutation.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::control {
+
+namespace {
+
+/// Returns true if a node's `db` has kept the pool's clients from the other databases of all nodes.
+bool keeps_clients_in_one(const relay::ServingPlan& plan, const relay::PoolPlan& pool) {
+  const bool is_cleaning = pool.migration.state == cluster::MigrationState::kCleaning;
+  return std::ranges::any_of(pool.nodes, [&](cluster::BackendId node) {
+    return (is_cleaning || !pool.is_off_ring(node)) && plan.backends[node]->has_one_database();
+  });
+}
+
+/// Returns a field of a line of CLIENT LIST. No value has a space.
+std::string_view client_field(std::string_view line, std::string_view name) {
+  while (!line.empty()) {
+    std::string_view value = base::cut_at(line, ' ');
+    if (base::cut_at(value, '=') == name) return value;
+  }
+  return {};
+}
+
+/// The probes of the proxies have no name, and read marks by the commands that do not count here.
+bool is_use_of_keys(std::string_view command) {
+  const auto table = wire::redis_command_table();
+  const auto spec = std::ranges::find(table, command, &wire::CommandSpec::name);
+  return spec != table.end() && spec->key_spec_count != 0 && command != "getrange" &&
+         command != "zscore" && command != "exists" && command != "eval" && command != "evalsha";
+}
+
+}  // namespace
 
 base::Result<const relay::PoolPlan*, admin::SweepRefusal> pool_to_sweep(
     const std::string& name, const relay::ServingPlan& plan, const cluster::ClusterMap& map,
@@ -150,7 +186,8 @@ OrphanFinder::OrphanFinder(std::shared_ptr<const relay::BackendPlan> backend, co
     : server_(std::move(backend)),
       address_(config::Address{server_->host, server_->port, server_->path}.text()),
       now_(share_in(*now)),
-      after_(share_in(*after)) {
+      after_(share_in(*after)),
+      has_one_database_(server_->has_one_database() || keeps_clients_in_one(*now, *now_.pool)) {
   std::set<cluster::BackendSerial> served;
   for (const auto& other : now->backends) {
     if (other == nullptr) continue;
@@ -208,8 +245,54 @@ std::optional<std::string> OrphanFinder::refusal(std::string_view run_id) const 
 }
 
 bool OrphanFinder::covers(uint32_t database) const {
-  return server_->database != 0 ? database == server_->database
-                                : !other_databases_.contains(database);
+  return has_one_database_ ? database == server_->database : !other_databases_.contains(database);
+}
+
+std::optional<std::string> OrphanFinder::describe_databases(
+    const std::map<uint32_t, uint64_t>& sizes) const {
+  std::vector<std::string> own;
+  std::vector<std::string> others;
+  bool has_further = false;
+  for (const auto& [database, keys] : sizes) {
+    if (database == 0 && !covers(0)) continue;  // it has the marks of the cluster
+    has_further = has_further || database != server_->database;
+    (covers(database) ? own : others)
+        .push_back(fmt::format("database {} ({})", database, base::counted(keys, "key")));
+  }
+  if (!has_further) return std::nullopt;
+  std::string text = server_->label + ": ";
+  if (!own.empty()) text += "the pool has " + listed(own);
+  if (!own.empty() && !has_one_database_) text += ", because the backend has no `db`";
+  if (!own.empty() && !others.empty()) text += "; ";
+  return others.empty() ? text : text + "nothing changes in " + listed(others);
+}
+
+std::optional<std::string> OrphanFinder::refusal_by_clients(
+    std::string_view clients, const std::map<uint32_t, uint64_t>& sizes) const {
+  // Without a cluster, the connections of a proxy have no name.
+  const std::string& pool = now_.pool->migration.fence_name;
+  if (has_one_database_ || pool.empty()) return std::nullopt;
+  const bool has_further = std::ranges::any_of(
+      sizes, [this](const auto& one) { return one.first != 0 && covers(one.first); });
+  while (!clients.empty()) {
+    const std::string_view line = base::cut_at(clients, '\n');
+    const auto database = base::parse_integer<uint32_t>(client_field(line, "db"));
+    if (!database || !covers(*database)) continue;
+    const std::string_view name = client_field(line, "name");
+    const bool is_of_other_pool = name.starts_with(redis::kWorkerName) &&
+                                  name.find('/') != std::string_view::npos &&
+                                  name.find('/' + pool + ':') == std::string_view::npos;
+    if (name.starts_with("q:") && !is_of_other_pool) continue;
+    // A connection begins in database 0, so there it may only watch the server.
+    if (*database == 0 && !(has_further && is_use_of_keys(client_field(line, "cmd")))) continue;
+    return fmt::format(
+        "a client of another program ({}) uses database {} of {}, and that backend has no `db`, so "
+        "the keys of each database count as the pool's. If the pool's clients use only database "
+        "0, write db = 0 in its backends. Otherwise move that program's keys to another server, or "
+        "let it use the pool",
+        redis::sanitized(client_field(line, "addr")), *database, server_->label);
+  }
+  return std::nullopt;
 }
 
 bool OrphanFinder::count(std::string_view key, OrphanCount& counts) const {

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -93,6 +94,13 @@ class OrphanFinder {
   std::optional<std::string> refusal(std::string_view run_id) const;
   /// Returns true if the pool's clients reach this Redis database, and no other backend names it.
   bool covers(uint32_t database) const;
+  /// Returns which of the server's databases belong to the pool, as a line of a plan. Returns
+  /// nullopt if only database 0 or the backend's `db` has keys. `sizes` are those of INFO.
+  std::optional<std::string> describe_databases(const std::map<uint32_t, uint64_t>& sizes) const;
+  /// Returns why no key may be moved or deleted, or nullopt: another program uses the server, and
+  /// no `db` says which databases are the pool's. `clients` is CLIENT LIST, and may be hostile.
+  std::optional<std::string> refusal_by_clients(std::string_view clients,
+                                                const std::map<uint32_t, uint64_t>& sizes) const;
   /// Returns true if the key is an orphaned key now. Adds the key to `counts`.
   bool count(std::string_view key, OrphanCount& counts) const;
 
@@ -114,6 +122,7 @@ class OrphanFinder {
   Share now_;
   Share after_;
   std::optional<std::string> refusal_;
+  bool has_one_database_;
   std::set<uint32_t> other_databases_;
   std::set<std::string, std::less<>> other_run_ids_;
 };

@@ -64,8 +64,10 @@ relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId 
   backend.name = agreed.spec.name;
   backend.state = agreed.state;
   backend.zone = agreed.spec.zone;
-  backend.database = static_cast<uint16_t>(
-      config::database_for(from, {backend.host, backend.port, backend.path}, backend.name));
+  const auto db =
+      config::database_for(from, {backend.host, backend.port, backend.path}, backend.name);
+  backend.database = static_cast<uint16_t>(db.value_or(0));
+  backend.has_written_db = db.has_value();
   return backend;
 }
 
@@ -244,6 +246,7 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
   } else if (is_in_cluster_) {
     pool.migration = {cluster::fence_name_of(map, agreed), agreed.migration_fence, {}};
     if (agreed.migration) pool.migration.state = agreed.migration->state;
+    pool.migration.ring_changes = agreed.ring_changes;
     pool.migration.has_begun_any = agreed.migration || agreed.last_migration.id != 0;
   }
   pool.placement = placement_of(pool.id, map, view);
@@ -311,7 +314,8 @@ cluster::BackendId PlanBuilder::add_found(relay::ServingPlan& plan, const relay:
   relay::BackendPlan backend = server_plan(&from, config::Address{address.host, address.port});
   backend.pool = pool.id;
   backend.name = backend.label = address.text();
-  backend.database = static_cast<uint16_t>(own.db);
+  backend.database = static_cast<uint16_t>(own.database());
+  backend.has_written_db = own.db.has_value();
   backend.says_readonly = pool.by_slot && pool.reads_from_replicas;
   backend.serial =
       static_cast<cluster::BackendSerial>(kNotOfTheGroup | backend_id(backend, backend.name).id);

@@ -58,8 +58,10 @@ ReleasedServer released_server(const cluster::ClusterMap& map, const cluster::Ba
   });
   if (is_shared && !mutated(ControlMutation::kReleaseOtherDatabase)) {
     const auto listed = std::ranges::find(file.backends, spec.name, &config::BackendSettings::name);
-    server.only_database = (listed != file.backends.end() ? *listed : file.backends.front()).db;
+    server.only_database =
+        (listed != file.backends.end() ? *listed : file.backends.front()).database();
   }
+  if (!file.backends.empty()) server.db = config::database_for(file, address, spec.name);
   return server;
 }
 

@@ -26,6 +26,8 @@ struct ReleasedServer {
   std::optional<cluster::ServerLimits> own{};  ///< set if the cluster has changed these settings
   /// Set if another pool has the server, too. The keys of the other databases are then not touched.
   std::optional<uint32_t> only_database{};
+  /// If it is set, the pool has only this database, and its marks in database 0.
+  std::optional<uint32_t> db{};
 };
 
 struct ReleasedShard {

@@ -76,10 +76,7 @@ bool request_needs_copies(const PoolPlan& pool, std::string_view request) {
 }
 
 bool has_one_database(const Core& relay, const PoolPlan& pool) {
-  return pool.is_quorum() || pool.limits.database != 0 ||
-         std::ranges::any_of(pool.nodes, [&](cluster::BackendId node) {
-           return relay.backends.plan_of(node).database != 0;
-         });
+  return pool.is_quorum() || pool.limits.database != 0 || relay.pools.plan().names_databases(pool);
 }
 
 link::Backend& first_backend(Core& relay, PoolRuntime& pool) {

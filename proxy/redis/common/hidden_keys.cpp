@@ -36,16 +36,16 @@ std::string for_single_keys(bool has_fence, std::string_view before, std::string
 /// database.
 struct HidingScripts {
   bool has_fence;  ///< the pool has had a migration
-  std::string flush =
-      std::string(
-          "redis.call('SELECT',0) local view=redis.call('GET','~q:view') "
-          "local seq=redis.pcall('GET','~q:seq') ") +
+  /// This one also suits backends with different databases. Only database 0 has reserved keys.
+  std::string flush_selected =
+      std::string("local view=redis.call('GET','~q:view') local seq=redis.pcall('GET','~q:seq') ") +
       (has_fence ? "local fence=redis.pcall('ZRANGE','~q:fence',0,-1,'WITHSCORES') "
                    "redis.pcall('DEL','~q:fence') local reply=redis.pcall(unpack(ARGV)) "
                    "for i=1,#fence,2 do redis.pcall('ZADD','~q:fence',fence[i+1],fence[i]) end "
                  : "local reply=redis.pcall(unpack(ARGV)) ") +
       "if view and not reply.err then redis.call('SET','~q:view',view) "
       "if type(seq)=='string' then redis.call('SET','~q:seq',seq) end end return reply";
+  std::string flush = "redis.call('SELECT',0) " + flush_selected;
   /// SWAPDB would take the mark into another database.
   std::string swap =
       "redis.call('SELECT',0) local mark=redis.call('GET','~q:view') redis.call('DEL','~q:view') "
@@ -164,12 +164,17 @@ bool append_hiding_script(Core& relay, const Command& command, Arguments argumen
                           std::string& out) {
   const PoolPlan& pool = *relay.pools[command.session.pool].plan;
   const RedisCommand id = command.spec.id;
-  const std::string_view script = script_for(pool, id, arguments);
+  std::string_view script = script_for(pool, id, arguments);
   if (script.empty() || relay::count_single_keys(pool) == 0) return false;
+  const auto begins_in_first = [&relay](cluster::BackendId node) {
+    return relay.backends.plan_of(node).database == 0;
+  };
   const bool is_in_first_database = link::database_of(command.session.database) == 0 &&
-                                    relay.backends.plan_of(pool.nodes.front()).database == 0;
+                                    std::ranges::any_of(pool.nodes, begins_in_first);
   if (!is_in_first_database && id != RedisCommand::kFlushall && id != RedisCommand::kSwapdb)
     return false;
+  if (id == RedisCommand::kFlushdb && !std::ranges::all_of(pool.nodes, begins_in_first))
+    script = hiding_scripts(pool.migration.has_fence_key()).flush_selected;
   std::vector<std::string_view> words = {"EVAL", script, "0"};
   words.insert(words.end(), arguments.begin(), arguments.end());
   wire::append_command(out, words);
@@ -179,8 +184,8 @@ bool append_hiding_script(Core& relay, const Command& command, Arguments argumen
 bool is_hiding_script(std::string_view script) {
   return std::ranges::any_of(std::array{false, true}, [script](bool has_fence) {
     const HidingScripts& own = hiding_scripts(has_fence);
-    return script == own.flush || script == own.swap || script == own.count || script == own.draw ||
-           script == own.list;
+    return script == own.flush || script == own.flush_selected || script == own.swap ||
+           script == own.count || script == own.draw || script == own.list;
   });
 }
 
@@ -270,33 +275,19 @@ bool remove_hidden_keys(const PoolPlan& pool, std::string_view keys, std::string
   std::vector<std::string_view> others;
   wire::RespCursor cursor(keys);
   for (wire::RespElement element; cursor.read(element);) {
-    if (element.is_bulk() && !relay::is_hidden_key(pool, element.text))
+    if (!element.is_bulk() || relay::is_hidden_key(pool, element.text)) continue;
+    if (!pool.may_migrate() || !element.text.starts_with(cluster::kReservedKeyPrefix))
       others.push_back(element.text);
   }
   if (!others.empty()) wire::append_command(rest, others);
   return true;
 }
 
-bool is_event_of_hidden_key(const PoolPlan& pool, std::string_view channel, std::string_view text) {
-  const size_t colon = channel.find(':');
-  if (colon == std::string_view::npos) return false;
-  std::string_view event = channel.substr(colon + 1);
-  std::string_view key = text;
-  if (channel.starts_with("__keyspace@")) std::swap(event, key);
+bool is_event_of_hidden_key(const PoolPlan& pool, const KeyspaceEvent& event) {
+  if (!event.key.starts_with(cluster::kReservedKeyPrefix)) return false;
   // Handshakes and probes also look for keys that the pool does not use.
-  if (event == "keymiss" && key.starts_with(cluster::kReservedKeyPrefix)) return true;
-  return relay::has_hidden_prefix(key) ||
-         (relay::is_hidden_key(pool, key) && channel.substr(0, colon).ends_with("@0__"));
-}
-
-bool is_event_of_copy(const PoolPlan& pool, cluster::BackendId node, std::string_view channel,
-                      std::string_view text) {
-  // While this worker is paused, other proxies may use the new ring already.
-  if (!pool.migration.state || pool.migration.is_paused()) return false;
-  std::string_view event = channel.substr(channel.find(':') + 1);
-  std::string_view key = text;
-  if (channel.starts_with("__keyspace@")) std::swap(event, key);
-  return (event == "restore" || event == "del") && pool.is_copy(key, node);
+  return pool.is_clustered || event.name == "keymiss" || relay::has_hidden_prefix(event.key) ||
+         (relay::is_hidden_key(pool, event.key) && event.database == 0);
 }
 
 bool is_about_hidden_key(std::string_view words) {

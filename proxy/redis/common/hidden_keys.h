@@ -16,6 +16,7 @@
 #include <string>
 #include <string_view>
 
+#include "backends/redis/events/keyspace_event.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/relay_names.h"
 
@@ -65,13 +66,7 @@ void render_visible_keys(const Core& relay, const Session& session, const Join& 
 /// the array of the visible keys, or leaves it empty if there are none.
 bool remove_hidden_keys(const PoolPlan& pool, std::string_view keys, std::string& rest);
 
-/// Returns true if a message is a keyspace notification about a hidden key.
-bool is_event_of_hidden_key(const PoolPlan& pool, std::string_view channel, std::string_view text);
-
-/// Returns true if a keyspace notification of `node` says that a migration has made or deleted a
-/// copy.
-bool is_event_of_copy(const PoolPlan& pool, cluster::BackendId node, std::string_view channel,
-                      std::string_view text);
+bool is_event_of_hidden_key(const PoolPlan& pool, const KeyspaceEvent& event);
 /// Returns true if the words of a line of MONITOR are the proxies' own use of a single key.
 bool is_about_hidden_key(std::string_view words);
 

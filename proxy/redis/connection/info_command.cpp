@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <optional>
 #include <span>
 
@@ -79,6 +80,17 @@ void hide_keys(InfoText& info, std::string_view database, uint64_t keys, uint64_
 bool names_keyspace(Arguments arguments) {
   return std::ranges::any_of(arguments,
                              [](std::string_view word) { return base::lower(word) == "keyspace"; });
+}
+
+/// The databases that no backend names belong to somebody else.
+void remove_other_databases(const Core& relay, const PoolPlan& pool, InfoText& info) {
+  std::map<std::string, std::string> own;
+  for (const cluster::BackendId node : pool.nodes) {
+    const std::string name = "db" + std::to_string(relay.backends.plan_of(node).database);
+    if (const std::string* line = info.find(name)) own[name] = *line;
+  }
+  info.remove_numbered("db");
+  for (const auto& [name, line] : own) info.put("Keyspace", name, line);
 }
 
 }  // namespace
@@ -164,6 +176,7 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
         static_cast<size_t>(std::ranges::count(plan.shards, true, &relay::ShardPlan::has_sequence));
     hide_keys(info, "db0", each * texts.size() + std::min(numbers, texts.size()), 0);
   }
+  if (relay_.pools.plan().names_databases(plan)) remove_other_databases(relay_, plan, info);
   info.put("Server", "quorate_version", facts.version);
   if (has_one_database(relay_, plan))
     info.put("Server", "quorate_database", std::to_string(plan.limits.database));

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "backends/redis/costly_commands.h"
+#include "backends/redis/events/keyspace_event.h"
 #include "backends/wire/glob.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
@@ -208,7 +209,12 @@ DispatchResult PubSub::publish(const Command& command) {
                : quorum_publish_.publish(command);
   }
   const std::string_view channel = command.arguments[1];
-  link::Backend& backend = backend_for_channel(relay_, relay_.pools[session.pool], channel);
+  PoolRuntime& pool = relay_.pools[session.pool];
+  // Subscribers get a message that looks like a keyspace event only from the key's owner.
+  const auto event = command.spec.id == RedisCommand::kPublish && !pool.plan->by_slot
+                         ? read_keyspace_event(channel, command.arguments[2])
+                         : std::nullopt;
+  link::Backend& backend = backend_for_channel(relay_, pool, event ? event->key : channel);
   if (!relay_.facts.subscriber_counts.any_unseen()) return forwarder_.send(command, backend);
   link::Link* link = nullptr;
   const size_t size = command.raw.size();

@@ -67,8 +67,7 @@ Stop Databases::check_target(const Command& command) {
                                [](std::string_view one) { return wire::is_option(one, "DB"); });
   };
   if (!names_database()) return std::nullopt;
-  const link::Backend& any = relay_.backends.any(relay_.pools[session.pool], session);
-  if (relay_.pools.plan().backends[any.number()]->database == 0) return std::nullopt;
+  if (!relay_.pools.plan().names_databases(*relay_.pools[session.pool].plan)) return std::nullopt;
   const bool is_here = command.spec.id == RedisCommand::kMove && command.arguments[2] == "0";
   if (!is_here) relay_.meter.expect_refusal(link::RefusalReason::kDatabase);
   return replies_.refuse_and_abort(

@@ -51,6 +51,9 @@ DispatchResult ReservedKeyFilter::run(const Command& command, const Next& next) 
       names_key_with(command, cluster::kReservedKeyPrefix)) {
     return replies_.refuse_and_abort(session, relay::kReservedInCluster);
   }
+  if (command.spec.id == wire::RedisCommand::kPublish && pool.is_ack_channel(command.arguments[1]))
+    return replies_.refuse_and_abort(session,
+                                     "ERR channels that begin with ~q:e: belong to quorate");
   std::string script;
   if (!append_hiding_script(relay_, command, command.arguments, script)) return next(command);
   return next({session, command.spec, command.arguments, script});

@@ -1,6 +1,7 @@
 // ReservedKeyFilter: the filter that refuses a command which names a reserved key
-// (relay/shared/reserved_keys.h). A command that would show such a key becomes a script
-// (common/hidden_keys.h). The keys that a client's script makes up cannot be checked.
+// (relay/shared/reserved_keys.h), or publishes on a channel of the proxies. A command that would
+// show such a key becomes a script (common/hidden_keys.h). The keys that a client's script makes up
+// cannot be checked.
 #pragma once
 
 #include "proxy/redis/common/own_replies.h"

@@ -52,8 +52,7 @@ std::optional<std::string_view> harm_to_shard(const PoolPlan& pool, const Comman
     case RedisCommand::kPublish:
       if (pool.has_shard_replicas() && has_long_channel(command.spec.id, command.arguments))
         return kChannelTooLong;
-      if (!pool.is_ack_channel(command.arguments[1])) break;
-      return "ERR channels that begin with ~q:e: belong to quorate";
+      break;
     case RedisCommand::kSwapdb: return "ERR SWAPDB is not possible in a pool with shards";
     case RedisCommand::kReplicaof:
     case RedisCommand::kSlaveof:

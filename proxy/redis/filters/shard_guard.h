@@ -1,5 +1,5 @@
 // ShardGuard: the filter that refuses commands which could break the replication of a shard, such
-// as REPLICAOF, SWAPDB, and PUBLISH on the channels of the replica acks. It also keeps writes from
+// as REPLICAOF and SWAPDB. It also keeps writes from
 // a shard that has fewer copies than its min_copies.
 #pragma once
 

@@ -6,6 +6,7 @@
 #include "proxy/redis/codec/rename_filter.h"
 #include "proxy/redis/filters/command_hooks.h"
 #include "proxy/redis/filters/filter.h"
+#include "proxy/redis/filters/flush_filter.h"
 #include "proxy/redis/filters/guarded_scripts.h"
 #include "proxy/redis/filters/library_filter.h"
 #include "proxy/redis/filters/prefix_router.h"
@@ -49,6 +50,7 @@ struct Filters {
   GuardedScripts guarded_scripts{relay, shared.replies, data.scripts};
   LibraryFilter library_filter{relay};
   ShardGuard shard_guard{relay, shared.replies};
+  FlushFilter flush_filter{relay};
   ReservedKeyFilter reserved_key_filter{relay, shared.replies};
   SlotRedirects slot_redirects{relay, shared.replies};
   NearCache near_cache{relay};
@@ -59,8 +61,9 @@ struct Filters {
       relay,
       {&rename_filter, &byzantine_gate, &delete_filter, &write_filter, &exec_hooks, &codec_filter,
        &prefix_router, &guarded_scripts, &data.script_key_filter, &library_filter}};
-  FilterChain pool_chain{
-      relay, {&shard_guard, &reserved_key_filter, &slot_redirects, &near_cache, &lease_filter}};
+  FilterChain pool_chain{relay,
+                         {&shard_guard, &flush_filter, &reserved_key_filter, &slot_redirects,
+                          &near_cache, &lease_filter}};
 };
 
 }  // namespace quorate::redis

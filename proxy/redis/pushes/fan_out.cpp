@@ -1,6 +1,7 @@
 #include "proxy/redis/pushes/fan_out.h"
 
 #include <algorithm>
+#include <set>
 
 #include "proxy/redis/pushes/feed_message.h"
 
@@ -97,6 +98,15 @@ void FanOut::close_all_subscribers(uint32_t pool) {
 
 void FanOut::close_keyspace_subscribers(uint32_t pool) {
   close_subscribers(pool, [](const Topic& one) { return is_keyspace_topic(one.kind, one.name); });
+}
+
+void FanOut::close_subscribers_of(uint32_t pool, const std::vector<std::string_view>& messages) {
+  std::set<const Topic*> topics;
+  for (const std::string_view bytes : messages) {
+    if (const auto message = read_feed_message(bytes))
+      topics.insert(topics_.find(pool, message->kind, message->topic));
+  }
+  close_subscribers(pool, [&topics](const Topic& one) { return topics.contains(&one); });
 }
 
 void FanOut::cut_off_subscribers(uint32_t pool, std::string_view start) {

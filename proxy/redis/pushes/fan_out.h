@@ -37,6 +37,8 @@ class FanOut {
   void close_affected_subscribers(const link::Backend& backend);
   void close_all_subscribers(uint32_t pool);
   void close_keyspace_subscribers(uint32_t pool);
+  /// Closes the subscribers that would have got one of these messages.
+  void close_subscribers_of(uint32_t pool, const std::vector<std::string_view>& messages);
   /// Closes the subscribers of a message that is too long. `start` is the part that was kept.
   void cut_off_subscribers(uint32_t pool, std::string_view start);
 

@@ -50,10 +50,6 @@ std::optional<FeedMessage> read_feed_message(std::string_view reply) {
   return message;
 }
 
-bool is_keyspace_channel(std::string_view channel) {
-  return channel.starts_with("__keyspace@") || channel.starts_with("__keyevent@");
-}
-
 bool is_keyspace_topic(session::TopicKind kind, std::string_view name) {
   if (kind == session::TopicKind::kShard) return false;
   if (is_keyspace_channel(name)) return true;

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string_view>
 
+#include "backends/redis/events/keyspace_event.h"
 #include "proxy/session/subscriber.h"
 
 namespace quorate::redis {
@@ -21,7 +22,6 @@ struct FeedMessage {
 /// Returns nothing if `reply` is not a message or the beginning of one.
 std::optional<FeedMessage> read_feed_message(std::string_view reply);
 
-bool is_keyspace_channel(std::string_view channel);
 /// Returns true if the topic names keyspace events. A pattern such as "*" does not.
 bool is_keyspace_topic(session::TopicKind kind, std::string_view name);
 

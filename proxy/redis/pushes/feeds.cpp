@@ -6,7 +6,6 @@
 
 #include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
-#include "proxy/redis/common/hidden_keys.h"
 #include "proxy/redis/quorum/message_writer.h"
 
 namespace quorate::redis {
@@ -122,9 +121,7 @@ bool Feeds::has_received_all(Session& session) {
     for (const cluster::BackendId node : shards_.servers_of(session.listener_pool)) {
       Backend& backend = relay_.backends[node];
       if (backend.feed().state() == LinkState::kClosed) continue;
-      Feed& feed = feed_of(backend);
-      send(backend, feed, {wire::own_spelling("PING")});
-      subscriber.unconfirmed.emplace_back(backend.number(), feed.asked);
+      subscriber.unconfirmed.emplace_back(backend.number(), send_ping(backend));
     }
   }
   if (await_removals(session) || shards_.await_messages(session)) return false;
@@ -248,6 +245,7 @@ void Feeds::catch_up(Backend& backend, Feed& feed) {
 }
 
 void Feeds::send_subscribe(Backend& backend, Feed& feed, const Topic& topic) {
+  events_.before_subscribe(backend, topic);
   send(backend, feed, {kSubscribe[index_of(topic.kind)], topic.name});
   if (feed.subscribes.size() <= topic.number) feed.subscribes.resize(topic.number + 1);
   feed.subscribes[topic.number] = feed.asked;
@@ -271,6 +269,11 @@ void Feeds::send_quietly(Backend& backend, std::string_view request) {
   Feed& feed = feed_of(backend);
   relay_.requests.append(backend.feed(), request);
   if (feed.asked++ == feed.answered) feed.oldest = relay_.turn.now();
+}
+
+uint64_t Feeds::send_ping(Backend& backend) {
+  send(backend, feed_of(backend), {wire::own_spelling("PING")});
+  return feed_of(backend).asked;
 }
 
 bool Feeds::publish_own(Backend& backend, std::string_view channel, std::string_view text) {
@@ -297,6 +300,7 @@ void Feeds::on_backend_ready(Backend& backend, const link::Link& link) {
 
 void Feeds::on_plan() {
   shards_.on_plan();
+  events_.on_plan();
   quorum_.run();
   relay_.backends.for_each([this](Backend& backend) {
     if (backend.available()) revive(backend);
@@ -306,12 +310,14 @@ void Feeds::on_plan() {
 void Feeds::on_time() {
   moves_.on_time();
   shards_.on_time();
+  events_.run();
   quorum_.run();
 }
 
 void Feeds::on_memory_renewed() {
   if (!fan_out_.is_interrupted()) return;
   fan_out_.resume();
+  events_.run();
   shards_.run();
   quorum_.run();
 }
@@ -345,6 +351,7 @@ void Feeds::on_feed_lost(Backend& backend, bool misses) {
   for (const auto& [number, id] : waiters) relay_.clients.on_answer(id);
   moves_.on_feed_lost(backend);
   shards_.on_feed_lost(backend);
+  events_.on_feed_lost(backend);
   // This feed may have died long ago. A feed that was away since then cannot stand in for it.
   const auto was_there = [&](const Backend& other) {
     const base::Instant lost_at = feed_of(other).lost_at;
@@ -403,21 +410,24 @@ void Feeds::on_message(const Backend& backend, const FeedMessage& message) {
   if (message.kind != TopicKind::kShard) {
     if (is_broadcast(backend.pool(), channel, backend)) return;
     if (pool.is_ack_channel(channel)) {
-      if (message.kind == TopicKind::kChannel)
-        shards_.on_own_message(backend, channel, message.payload);
-      return;
+      if (message.kind != TopicKind::kChannel) return;
+      events_.on_own_message(backend, channel, message.payload);
+      return shards_.on_own_message(backend, channel, message.payload);
     }
   }
-  if (is_event && (is_event_of_hidden_key(pool, channel, message.payload) ||
-                   is_event_of_copy(pool, relay_.primaries.primary_of(backend).number(), channel,
-                                    message.payload))) {
-    return;
-  }
+  const auto event = is_event ? read_keyspace_event(channel, message.payload) : std::nullopt;
+  if (event && !events_.admits(backend, message, *event)) return;
   if (shards_.merges(backend)) return shards_.on_message(backend, message.bytes, is_event);
   const Topic* topic = topics_.find(backend.pool(), message.kind, message.topic);
   if (topic == nullptr) return;
   if (pool.is_quorum()) return quorum_.on_message(backend.pool(), topic->number, message);
   fan_out_.deliver(*topic, message.bytes);
+}
+
+void Feeds::pass_on(const Backend& backend, std::string_view event, bool is_from_replica) {
+  if (shards_.merges(backend)) return shards_.on_message(backend, event, true);
+  // A shard that has left the pool is not merged any more.
+  if (!is_from_replica || !backend.removed()) fan_out_.deliver(backend.pool(), event);
 }
 
 void Feeds::on_answered(Feed& feed, Backend& backend, std::string_view error) {
@@ -435,6 +445,7 @@ void Feeds::on_answered(Feed& feed, Backend& backend, std::string_view error) {
     relay_.clients.on_answer(id);
   }
   moves_.on_answered();
+  events_.on_answered(backend, feed.answered);
   if (feed.answered != shards_.open_request(backend)) return;
   // A refused topic without subscribers gets none: see subscribe().
   const bool lacks_topic = std::ranges::any_of(feed.errors, [this](const auto& refused) {

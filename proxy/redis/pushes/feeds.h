@@ -31,6 +31,7 @@
 #include "proxy/redis/pushes/fan_out.h"
 #include "proxy/redis/pushes/feed_message.h"
 #include "proxy/redis/pushes/feed_moves.h"
+#include "proxy/redis/pushes/keyspace_events.h"
 #include "proxy/redis/pushes/quorum_feeds.h"
 #include "proxy/redis/pushes/shard_feeds.h"
 #include "proxy/redis/pushes/topics.h"
@@ -65,7 +66,7 @@ class Feeds final : public Receiver {
   /// Wait::kQuestion.
   bool await_removals(Session& session);
 
-  // For FeedMoves and ShardFeeds.
+  // For FeedMoves, KeyspaceEvents and ShardFeeds.
   /// Opens the feed if the pool has subscribers, and subscribes to the topics that the feed lacks.
   void revive(link::Backend& backend);
   /// Returns the request's number. Sends a command about a channel of the proxy on an open feed.
@@ -73,6 +74,10 @@ class Feeds final : public Receiver {
     send(backend, feed_of(backend), {command, channel});
     return feed_of(backend).asked;
   }
+  /// Returns the request's number. REQUIRES: the backend's feed is open.
+  uint64_t send_ping(link::Backend& backend);
+  /// Delivers a keyspace event that has waited.
+  void pass_on(const link::Backend& backend, std::string_view event, bool is_from_replica);
   /// Returns false if the backend takes no request now. Publishes on a channel of the proxy.
   bool publish_own(link::Backend& backend, std::string_view channel, std::string_view text);
   /// Returns true if the backend's feed is open, and has a SUBSCRIBE for each topic.
@@ -157,6 +162,7 @@ class Feeds final : public Receiver {
   FanOut fan_out_{relay_, topics_};
   FeedMoves moves_{relay_, *this, fan_out_};
   ShardFeeds shards_{relay_, *this, fan_out_};
+  KeyspaceEvents events_{relay_, *this, fan_out_};
   QuorumFeeds quorum_{relay_, fan_out_};
   std::string bytes_;
 };

@@ -121,7 +121,9 @@ MovedClient SessionTransfer::export_session(Session& session) {
 
 bool import_session(Core& core, Session& session, const MovedClient& client) {
   if (link::is_resp(client.flavor) != link::is_resp(session.flavor)) return false;
-  if (session.is_quorum() && link::database_of(client.selection) != 0) return false;
+  const bool has_one_database =
+      session.is_quorum() || core.pools.plan().names_databases(*core.pools[session.pool].plan);
+  if (has_one_database && link::database_of(client.selection) != 0) return false;
   core.receivers.notify(&Receiver::on_session_imported);
   session.created -= std::chrono::seconds(client.age_s);
   session.last_input -= std::chrono::seconds(client.idle_s);

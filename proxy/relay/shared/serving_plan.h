@@ -7,6 +7,7 @@
 // later plan may give the ids of that pool and of its backends to others.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -49,7 +50,8 @@ struct BackendPlan {
   std::string user;
   std::string password;
   uint16_t database{};
-  bool says_readonly = false;  ///< the handshake sends READONLY, to read from Cluster replicas
+  bool has_written_db = false;  ///< the file names `database`, which may be 0
+  bool says_readonly = false;   ///< the handshake sends READONLY, to read from Cluster replicas
   cluster::BackendState state{};
   /// Identifies the server process that the group admitted, or that a shard names. May be empty.
   std::string run_id;
@@ -58,6 +60,8 @@ struct BackendPlan {
   std::optional<base::Duration> busy_threshold{};
 
   bool is_placeholder() const { return serial == cluster::BackendSerial{}; }
+  /// Returns true if the other databases of the server belong to somebody else.
+  bool has_one_database() const { return has_written_db || database != 0; }
 };
 
 /// One node of the ring of a pool with replicas. See consensus/cluster/shard.h.
@@ -142,6 +146,7 @@ struct MigrationPlan {
   uint64_t fence = 0;      ///< Pool::migration_fence
   std::optional<cluster::MigrationState> state;  ///< set while a migration runs
   bool has_begun_any = false;                    ///< a migration runs or has run
+  uint64_t ring_changes = 0;                     ///< Pool::ring_changes
 
   bool is_paused() const { return state == cluster::MigrationState::kPaused; }
   /// Returns true if the servers may have the key of the fence.
@@ -254,6 +259,8 @@ struct PoolPlan {
     return reserves_keys() || (protocol == cluster::Protocol::kMemcached && is_clustered);
   }
   bool is_quorum() const { return cluster::is_quorum(consistency); }
+  /// Returns true for a Redis pool of a cluster, unless it is a quorum pool.
+  bool may_migrate() const { return !migration.fence_name.empty() && !is_quorum(); }
   /// Returns true if a backend may answer anything. Its links then carry only acceptor requests,
   /// and nothing that it says reaches a client unchecked.
   bool distrusts_backends() const { return !cluster::trusts_servers(consistency); }
@@ -285,7 +292,7 @@ struct PoolPlan {
   /// Returns true if the channel belongs to the proxies. Clients neither see nor publish its
   /// messages.
   bool is_ack_channel(std::string_view channel) const {
-    return !shards.empty() && channel.starts_with(cluster::kAckChannelPrefix);
+    return (!shards.empty() || may_migrate()) && channel.starts_with(cluster::kAckChannelPrefix);
   }
   /// Returns true if a server cannot notice that a command uses a key of another backend. The nodes
   /// of a Redis Cluster notice that.
@@ -337,6 +344,11 @@ struct ServingPlan {
   }
   const BackendPlan* find_backend(cluster::BackendId id) const {
     return id < backends.size() ? backends[id].get() : nullptr;
+  }
+  /// Returns true if a node of the pool has a `db`, so that clients can select no other database.
+  bool names_databases(const PoolPlan& pool) const {
+    return std::ranges::any_of(
+        pool.nodes, [this](cluster::BackendId node) { return backends[node]->has_one_database(); });
   }
   const PoolPlan* pool_named(std::string_view name) const {
     for (const auto& pool : pools) {

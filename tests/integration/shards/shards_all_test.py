@@ -29,9 +29,10 @@ class AllTest(ShardsTest):
 class WithoutTheGroup(AllTest):
     """The clients use an observer, and the only voter is frozen. So nobody drops a replica."""
 
-    def start(self, count=1, database=0, **pool):
+    def start(self, count=1, database=None, **pool):
         self.groups = self.shard_servers(count)
-        backends = [[{"address": server.address, "db": database} for server in servers] for servers in self.groups]
+        db = {} if database is None else {"db": database}
+        backends = [[{"address": server.address, **db} for server in servers] for servers in self.groups]
         pool = {"consistency": "all", "backends": backends, "busy_timeout": "120s", **pool}
         (self.voter,) = self.found("a", pool)
         self.observer = self.join("o", [self.voter], pool, role="observer")

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <chrono>
 
+#include "backends/redis/command_names.h"
 #include "backends/redis/connection_names.h"
+#include "backends/redis/events/keyspace_event.h"
 #include "proxy/admin/command_replies.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/common/log.h"
@@ -55,14 +57,15 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
       command.steps.empty()
           ? context.plan
           : PlanBuilder(context.builder).build(context.settings, map_after(command, context.map));
-  begin(*pool, OrphanFinder::of_pool(pool->id, context.plan, after, context.map, deletes_),
+  begin(context, *pool, OrphanFinder::of_pool(pool->id, context.plan, after, context.map, deletes_),
         servers_in_use(pool->id, *context.plan, *after, context.map), has_change && !deletes_);
   must_record_ = !has_change;
   return progress(context);
 }
 
-void OrphanJob::begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> finders,
-                      std::vector<ServerInUse> others, bool is_for_plan) {
+void OrphanJob::begin(const Context& context, const relay::PoolPlan& pool,
+                      std::vector<OrphanFinder> finders, std::vector<ServerInUse> others,
+                      bool is_for_plan) {
   pool_ = pool.id;
   pool_name_ = pool.name;
   epoch_ = pool.epoch;
@@ -75,6 +78,12 @@ void OrphanJob::begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> fin
   if (deletes_ && !pool.migration.fence_name.empty()) {
     order.connection_name = redis::copier_name(pool.epoch, UINT32_MAX) +
                             redis::migration_suffix(pool.migration.fence_name, pool.epoch);
+  }
+  if (const config::PoolSettings* own = context.settings.find_pool(pool.name))
+    order.client_command = redis::CommandNames{own->rename_commands}("CLIENT");
+  if (context.map.cluster_version >= 4 && pool.may_migrate() && pool.epoch != 0) {
+    order.marker = {"PUBLISH", redis::event_marker_channel(pool.migration.fence_name),
+                    redis::EventMarker{.epoch = pool.epoch - 1}.text()};
   }
   order.interruption = [this] { return job_.interruption(); };
   job_.start([this, order, all = std::move(finders), in_use = std::move(others)] {
@@ -126,7 +135,8 @@ OrphanJob::Answer OrphanJob::progress(const Context& context) {
                                .leaving = server.counts.leaving,
                                .deleted = server.counts.deleted,
                                .partial = server.is_partial,
-                               .problem = server.problem});
+                               .problem = server.problem,
+                               .databases = server.databases});
     }
   }
   return {200, common::write_json(reply) + "\n"};

@@ -43,7 +43,7 @@ class OrphanJob {
   bool is_sweeping() const { return job_.is_running(); }
 
  private:
-  void begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> finders,
+  void begin(const Context& context, const relay::PoolPlan& pool, std::vector<OrphanFinder> finders,
              std::vector<ServerInUse> others, bool is_for_plan);
   /// Returns true while the count of a sweep that has ended is on its way into the map.
   bool is_recording(const Context& context);

@@ -36,6 +36,7 @@ class CheckedServer {
   CheckedServer(const config::BackendSettings& server, config::Protocol protocol, base::Instant end)
       : client_(client::log_in(server, protocol, kTimeForAnswer)), end_(end) {
     client_.set_max_reply_bytes(16 * limits::kMiB);
+    if (protocol == config::Protocol::kRedis) client::name_as_inspector(client_);
     require_connection();
   }
 
@@ -306,10 +307,11 @@ class NeedsChecker {
   }
 
   void read_info(Server& server, const wire::RespTree& reply) {
-    const uint32_t own = settings_of(server).db;
+    const std::optional<uint32_t> only = settings_of(server).db;
+    const uint32_t own = only.value_or(0);
     if (reply.is_error()) {
       server.sizes[own] = 0;
-      if (looks_at_data_ && server.needs.has_keys && own == 0)
+      if (looks_at_data_ && server.needs.has_keys && !only)
         verdict_.unknown.push_back(server.address +
                                    " refuses INFO, so only its database 0 was checked");
       return;
@@ -327,11 +329,11 @@ class NeedsChecker {
     // Clients can select the other databases, too, unless another pool has them.
     for (const config::PoolSettings& pool : settings_.pools) {
       for (const config::BackendSettings& other : pool.backends) {
-        if (&pool != &pool_ && other.db != own && other.address.text() == server.address)
-          server.sizes.erase(other.db);
+        if (&pool != &pool_ && other.database() != own && other.address.text() == server.address)
+          server.sizes.erase(other.database());
       }
     }
-    if (own != 0) std::erase_if(server.sizes, [own](const auto& one) { return one.first != own; });
+    if (only) std::erase_if(server.sizes, [own](const auto& one) { return one.first != own; });
   }
 
   void judge_commands(Server& server) const {
@@ -368,7 +370,7 @@ class NeedsChecker {
   void list_indexes(Server& server) {
     if (!server.needs.has_keys && server.address != needs_.next_search_server) return;
     CheckedServer connection = connect(server);
-    if (const uint32_t own = settings_of(server).db; own != 0)
+    if (const uint32_t own = settings_of(server).database(); own != 0)
       connection.require({"SELECT", std::to_string(own)});
     const wire::RespTree names = connection.ask({"FT._LIST"});
     if (names.is_error("NOPERM") || (names.is_error() && server.has_module("search"))) {

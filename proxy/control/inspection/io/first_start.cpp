@@ -65,14 +65,15 @@ void sample_redis(KeySample& sample) {
     return;
   }
   sample.is_replica = facts.is_replica;
+  client::name_as_inspector(server);
   std::string request;
   redis::ask_for_mark(request);
   sample.has_mark = redis::mark_in(server.exchange(request)).has_value();
-  if (!select_database(server, sample.server.db)) return;
+  if (!select_database(server, sample.server.database())) return;
   sample_database(server, sample, kSampledKeys);
   sample.keys_of_own_database = sample.keys.size();
   if (!server.ok() && sample.keys.empty()) sample.is_silent = true;
-  if (sample.server.db != 0) return;  // clients cannot select another database then
+  if (sample.server.db) return;  // clients cannot select another database then
   for (const auto& [database, size] : info.databases()) {
     if (database != 0 && database < kMaxSampledDatabases &&
         !sample.foreign_databases.contains(database) && select_database(server, database)) {
@@ -105,7 +106,9 @@ void compare_with_first(KeySample& sample, const config::BackendSettings& first)
   sample.keys.resize(sample.keys_of_own_database);
   auto primary = client::log_in(first, config::Protocol::kRedis, kSampleReplyTimeout);
   auto own = client::log_in(sample.server, config::Protocol::kRedis, kSampleReplyTimeout);
-  if (!select_database(primary, first.db) || !select_database(own, sample.server.db)) return;
+  if (!select_database(primary, first.database()) ||
+      !select_database(own, sample.server.database()))
+    return;
   std::string request;
   for (const std::string& key : sample.keys) request += wire::encode_command({"EXISTS", key});
   primary.send(request);

@@ -46,9 +46,9 @@ std::optional<std::string> log_in_and_ask_info(client::BlockingClient& server,
   };
   const std::string login =
       client::login_request(config::Protocol::kRedis, backend.user, backend.password);
-  const std::string select = wire::encode_command({"SELECT", std::to_string(backend.db)});
+  const std::string select = wire::encode_command({"SELECT", std::to_string(backend.database())});
   if (!backend.password.empty() && !passes("AUTH", login)) return std::nullopt;
-  if (backend.db != 0 && !passes("SELECT", select)) return std::nullopt;
+  if (backend.database() != 0 && !passes("SELECT", select)) return std::nullopt;
   if (!passes("PING", wire::encode_command({"PING"}))) return std::nullopt;
   return ask_text(server, "INFO", wire::encode_command({"INFO"}), inspection);
 }
@@ -187,7 +187,7 @@ Inspection inspect_seed(const config::PoolSettings& pool, const config::Address&
   if (!is_cluster) {
     seed.user = pool.sentinel_user;
     seed.password = pool.sentinel_password;
-    seed.db = 0;
+    seed.db.reset();
   }
   Inspection inspection =
       inspect_redis(seed, is_cluster ? RedisRole::kClusterNode : RedisRole::kSentinel,

@@ -123,6 +123,7 @@ void inspect_replica(const config::PoolSettings& pool, const config::BackendSett
     inspection.problem = inspect_cache_server(connection, pool, backend);
     return;
   }
+  client::name_as_inspector(connection);
   inspection.problem = pool.is_quorum() ? inspect_quorum_server(connection, pool, backend)
                                         : inspect_shard_server(connection, pool, backend,
                                                                accepts_sentinel, inspection.shard);
@@ -206,6 +207,7 @@ void inspect_for_lists(const config::PoolSettings& pool, const config::BackendSe
   const redis::Pipeline commands = redis::list_trial_commands(pool.policies());
   if (!found.ok() || commands.count() == 0) return;
   auto connection = client::log_in(backend, pool.protocol, pool.limits.connect_timeout);
+  client::name_as_inspector(connection);
   const std::vector<std::string> replies = connection.exchange(commands);
   found.problem = connection.ok() ? redis::read_list_trial(commands, replies).value_or("")
                                   : connection.problem();

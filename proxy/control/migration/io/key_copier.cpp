@@ -163,6 +163,7 @@ void KeyCopier::require_no_evictions(size_t node) {
 void KeyCopier::listen() {
   retry_policy_.check();
   for (auto& [index, source] : sources_) source.feed.listen();
+  expiries_.listen();
   constexpr std::chrono::milliseconds kPingInterval{300};  // the shortest `timeout` is a second
   const base::Instant now = common::monotonic_now();
   if (now < next_ping_) return;
@@ -306,6 +307,7 @@ void KeyCopier::start_feed() {
     source.feed.keep_only(leaves);
     source.feed.catch_up();
   }
+  expiries_.start(retry_policy_);
   copy_functions();
 }
 
@@ -345,6 +347,7 @@ base::Problem KeyCopier::copy_changes(base::Instant deadline) {
   }
   for (const auto& entry : sources_) copy_large_keys(entry.first, deadline);
   if (has_new_functions) copy_functions();
+  expiries_.catch_up();
   for (const auto& [index, state] : states_) {
     if (state.since_first_copy) require_no_evictions(index);
   }
@@ -451,7 +454,7 @@ void KeyCopier::copy_large_key(size_t node, uint32_t database, const std::string
       if (facts.bytes > largest_.bytes) largest_ = facts;
       note_streams(node, database, group);
       blame_size(facts, [&] { copy_parts(node, database, facts, large.at({database, key})); });
-      return;
+      return expiries_.on_copied(group);
     }
     // RESTORE would free the old copy at once, which blocks the target.
     std::vector<keys::Record> deletion = {{key}};
@@ -552,6 +555,7 @@ void KeyCopier::copy_group(size_t node, uint32_t database, std::span<const keys:
       write(node, database, records);
     });
   });
+  expiries_.on_copied(keys);
   counts_.copied += static_cast<uint64_t>(std::ranges::count(keys, true, &keys::KeyFacts::exists));
 }
 
@@ -621,6 +625,28 @@ void KeyCopier::copy_functions() {
       if (!node.node().is_off_ring) continue;
       node.keyspace().require(0, {"FUNCTION", "LOAD", "REPLACE", code});
     }
+  }
+}
+
+void KeyCopier::hand_over_events(uint64_t epoch, base::Instant deadline) {
+  constexpr int kMaxTries = 4;
+  const auto publish_at = [&](bool MigrationRoutes::Node::*role) {
+    for (auto& [index, node] : nodes_) {
+      if (node.node().*role) node.publish({.epoch = epoch, .is_in_pause = true});
+    }
+  };
+  const auto has_changed = [](auto& source) {
+    source.second.feed.catch_up();
+    return !source.second.feed.is_empty();
+  };
+  for (int tries = 1;; ++tries) {
+    publish_at(&MigrationRoutes::Node::gets_copies);
+    expiries_.catch_up();
+    publish_at(&MigrationRoutes::Node::is_owner);
+    if (!expiries_.is_started() || tries == kMaxTries) return;
+    // A key that has expired at its source since the round would expire again at its target.
+    if (std::ranges::none_of(sources_, has_changed) && !expiries_.has_changes_at_sources()) return;
+    copy_changes(deadline);
   }
 }
 

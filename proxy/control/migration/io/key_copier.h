@@ -21,6 +21,7 @@
 #include "proxy/client/keys/change_feed.h"
 #include "proxy/client/keys/dumps.h"
 #include "proxy/client/keys/key_reader.h"
+#include "proxy/control/migration/io/expiry_watch.h"
 #include "proxy/control/migration/io/proxy_fence.h"
 #include "proxy/control/migration/server_activity.h"
 
@@ -52,6 +53,9 @@ class KeyCopier {
   /// Returns a large key that the last round has left out, or that has changed since its copy
   /// began.
   std::optional<base::Problem> late_large_key();
+  /// Publishes the markers behind which the next ring judges keyspace events. It may repeat the
+  /// round. REQUIRES: the last round of the pause `epoch` is done.
+  void hand_over_events(uint64_t epoch, base::Instant deadline);
   /// Follows the last round. REQUIRES: the proxies are fenced.
   void prepare_cutover();
   /// Leaves out a full server, which takes no library.
@@ -149,6 +153,7 @@ class KeyCopier {
   std::map<size_t, Source> sources_;
   std::map<size_t, keys::KeyReader> readers_;
   uint64_t large_bytes_;    // a key above this size moves in parts
+  ExpiryWatch expiries_{site_, nodes_};
   keys::KeyFacts largest_;  // of this round
   base::Instant paced_until_{};
   base::Instant next_ping_{};

@@ -160,7 +160,9 @@ class Copier {
   }
 
   CopierResult copy_last_changes(const CopierTask& task) {
-    const base::Problem copied = keys_->copy_changes(common::monotonic_now() + task.timeout);
+    const base::Instant deadline = common::monotonic_now() + task.timeout;
+    const base::Problem copied = keys_->copy_changes(deadline);
+    keys_->hand_over_events(task.epoch, deadline);
     if (const auto late = keys_->late_large_key())
       return result_with(CopierResult::End::kNotYet, *late);
     keys_->prepare_cutover();
@@ -191,6 +193,7 @@ class Copier {
                            retry_policy_)
               .first->second;
       node.require_own_data();
+      node.mark_scans(epoch_);
       for (const auto& earlier : result.run_ids) node.require_other_than(nodes_.at(earlier.first));
       result.run_ids[index] = node.run_id();
       result.epochs[index] = node.written_epoch();

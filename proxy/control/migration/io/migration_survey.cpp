@@ -8,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "backends/redis/connection_names.h"
 #include "backends/wire/redis_commands.h"
 #include "consensus/base/format.h"
 #include "consensus/base/text.h"
@@ -41,10 +42,9 @@ struct KeysOfTag {
 };
 
 /// Returns how many connections of other programs have last written a key.
-uint64_t direct_writers(keys::Keyspace& server) {
-  const std::string text = server.ask(0, {server.client_command(), "LIST", "TYPE", "normal"}).text;
+uint64_t direct_writers(std::string_view clients) {
   uint64_t count = 0;
-  for (std::string_view clients = text; !clients.empty();) {
+  while (!clients.empty()) {
     const std::string_view line = base::cut_at(clients, '\n');
     const size_t field = line.find(" cmd=");
     if (field == std::string_view::npos || line.find(" name=q:") != std::string_view::npos)
@@ -66,6 +66,8 @@ class Surveyor {
     try {
       if (!site_.refusal.empty()) throw keys::Error(site_.refusal);
       connect();
+      for (auto& [index, node] : nodes_) tell_other_users(index, node);
+      for (auto& [index, node] : nodes_) tell_markers(node);
       for (auto& [index, node] : nodes_) sample(index, node);
       tell_keys();
       tell_separated_tags();
@@ -99,6 +101,7 @@ class Surveyor {
   void connect(size_t index) {
     keys::Endpoint endpoint = endpoint_of_node(site_.servers[index].server(), kSurveyTime);
     endpoint.client_command = site_.client_command;
+    endpoint.connection_name = redis::kInspectorName;
     NodeConnection& node = nodes_.try_emplace(index, site_, index, endpoint, once_).first->second;
     if (!node.node().is_off_ring) node.require_own_data();
     for (const auto& [other, earlier] : nodes_) {
@@ -192,14 +195,40 @@ class Surveyor {
                     fmt::join(pairs, ", "), count > kNamedTags ? ", and more" : ""));
   }
 
-  void tell_server(size_t index, NodeConnection& node, bool accepts_orphans) {
-    const std::string& label = node.server().label;
-    if (const uint64_t writers = direct_writers(node.keyspace());
-        writers != 0 && node.node().is_owner) {
+  void tell_other_users(size_t index, NodeConnection& node) {
+    keys::Keyspace& server = node.keyspace();
+    const auto sizes = server.sizes();
+    const std::string clients =
+        server.ask(0, {server.client_command(), "LIST", "TYPE", "normal"}).text;
+    if (auto line = site_.servers[index].describe_databases(sizes))
+      survey_.lines.push_back(std::move(*line));
+    const auto refusal = site_.servers[index].refusal_by_clients(clients, sizes);
+    if (refusal && survey_.refusal.empty()) survey_.refusal = *refusal;
+    if (const uint64_t writers = direct_writers(clients); writers != 0 && node.node().is_owner) {
       survey_.lines.push_back(fmt::format(
           "{} has {} that bypassed the proxies to write; later writes that do so can be lost",
-          label, base::counted(writers, "connection")));
+          node.server().label, base::counted(writers, "connection")));
     }
+  }
+
+  void tell_markers(NodeConnection& node) {
+    if (!site_.has_markers && node.events() && node.may_make_events() && node.node().gets_copies) {
+      survey_.lines.push_back(
+          "below cluster version 4, subscribers may get keyspace events of the "
+          "copies at " +
+          node.server().label);
+    }
+    const auto error = node.publish({});
+    if (!error) return;
+    const std::string why = fmt::format(
+        "{} refuses PUBLISH on the channels {}*, so keyspace events may be false or lost at the "
+        "cutover ({})",
+        node.server().label, cluster::kAckChannelPrefix, *error);
+    node.events() ? refuse(why) : survey_.lines.push_back(why);
+  }
+
+  void tell_server(size_t index, NodeConnection& node, bool accepts_orphans) {
+    const std::string& label = node.server().label;
     if (!node.node().gets_copies) return;
     const Amount amount = arriving_[index];
     const std::optional<uint64_t> room = node.room();

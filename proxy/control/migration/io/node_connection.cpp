@@ -26,7 +26,8 @@ MigrationSite::MigrationSite(const cluster::ClusterMap& map, const cluster::Pool
                              const config::Settings& settings, uint64_t memory)
     : routes(std::move(all_routes)),
       pool(serving->pools[serving->pool_named(agreed.spec.name)->id]),
-      max_memory(memory) {
+      max_memory(memory),
+      has_markers(map.cluster_version >= 4) {
   const auto own = std::ranges::find(settings.pools, pool->name, &config::PoolSettings::name);
   if (own != settings.pools.end()) {
     const redis::CommandNames names{own->rename_commands};
@@ -98,6 +99,19 @@ NodeConnection::NodeConnection(const MigrationSite& site, size_t node, keys::End
   const auto refusal = run_id_.empty() ? "the server does not report its run_id"
                                        : site.servers[node].refusal(run_id_);
   if (refusal) throw keys::Error(endpoint_.name + ": " + *refusal);
+  constexpr const char* kSetting = "notify-keyspace-events";
+  const wire::RespTree setting = keyspace_.ask(0, {site.config_command, "GET", kSetting});
+  if (const wire::RespTree* value = setting.find(kSetting)) events_ = value->text;
+  endpoint_.hides_misses =
+      may_make_events() && events_.value_or("m").find('m') != std::string::npos;
+  if (endpoint_.hides_misses) keyspace_.hide_misses();
+}
+
+std::optional<std::string> NodeConnection::publish(const redis::EventMarker& marker) {
+  if (!site_.has_markers || !may_make_events()) return std::nullopt;
+  const wire::RespTree reply = keyspace_.ask(
+      0, {"PUBLISH", redis::event_marker_channel(site_.pool->migration.fence_name), marker.text()});
+  return reply.is_error() ? std::optional(keys::printable(reply.text)) : std::nullopt;
 }
 
 void NodeConnection::require_own_data() {
@@ -120,8 +134,10 @@ void NodeConnection::scan(const std::function<bool(uint32_t, keys::Words&)>& vis
   bool goes_on = true;
   for (const auto& size : sizes()) {
     if (!goes_on) return;
-    keyspace_.scan(size.first,
-                   [&](keys::Words& page) { return goes_on = visit(size.first, page); });
+    keyspace_.scan(size.first, [&](keys::Words& page) {
+      if (epoch_of_scans_ != 0) publish({.epoch = epoch_of_scans_});
+      return goes_on = visit(size.first, page);
+    });
   }
 }
 

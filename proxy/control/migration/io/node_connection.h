@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "backends/redis/events/keyspace_event.h"
 #include "proxy/client/keys/keyspace.h"
 #include "proxy/control/migration/migration_routes.h"
 #include "proxy/control/orphans/orphans.h"
@@ -33,6 +34,7 @@ struct MigrationSite {
   std::string client_command = "CLIENT";
   std::string config_command = "CONFIG";
   uint64_t max_memory;  ///< of this proxy, in bytes
+  bool has_markers;     ///< each proxy of the cluster knows redis::EventMarker
 
   uint64_t max_key_bytes() const { return max_memory / 4; }
 };
@@ -71,15 +73,27 @@ class NodeConnection {
   void write_epoch(uint64_t epoch);
   /// Returns 0 if the server's data has none.
   uint64_t written_epoch();
+  /// Returns the server's notify-keyspace-events, or nullopt if it does not tell.
+  const std::optional<std::string>& events() const { return events_; }
+  /// Returns false if the server certainly makes no keyspace event.
+  bool may_make_events() const {
+    return !events_ || events_->find_first_of("KESTIV") != std::string::npos;
+  }
+  /// Returns the server's refusal, or nullopt. Does nothing if no worker needs the marker.
+  std::optional<std::string> publish(const redis::EventMarker& marker);
+  /// From now on, scan() publishes a marker with this epoch before each page.
+  void mark_scans(uint64_t epoch) { epoch_of_scans_ = epoch; }
   /// Returns the bytes that the server can still take, or nullopt if it has no maxmemory.
   std::optional<uint64_t> room();
 
  private:
   const MigrationSite& site_;
   const size_t node_;
-  const keys::Endpoint endpoint_;
+  keys::Endpoint endpoint_;
   keys::Keyspace keyspace_;
   std::string run_id_;
+  std::optional<std::string> events_;
+  uint64_t epoch_of_scans_ = 0;
 };
 
 }  // namespace quorate::control

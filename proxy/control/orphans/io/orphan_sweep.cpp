@@ -109,13 +109,23 @@ class ServerSweep {
 
   void sweep_redis() {
     BlockingClient server = connect();
-    if (!order_.connection_name.empty())
+    if (order_.connection_name.empty()) {
+      client::name_as_inspector(server);
+    } else {
       server.ask({"HELLO", "2", "SETNAME", order_.connection_name});
+    }
     const std::string who = server.ask({wire::own_spelling("INFO"), "server"}).text;
     const wire::RespTree keyspace = server.ask({wire::own_spelling("INFO"), "keyspace"});
     if (!keyspace.is_bulk) return fail(server, "INFO", keyspace);
     result_.problem = finder_.refusal(redis::read_identity(who).run_id).value_or("");
-    for (const auto& [database, size] : redis::Info(keyspace.text).databases()) {
+    const auto sizes = redis::Info(keyspace.text).databases();
+    result_.databases = finder_.describe_databases(sizes).value_or("");
+    if (order_.deletes && result_.problem.empty()) {
+      const std::string clients =
+          server.ask({order_.client_command, "LIST", "TYPE", "normal"}).text;
+      result_.problem = finder_.refusal_by_clients(clients, sizes).value_or("");
+    }
+    for (const auto& [database, size] : sizes) {
       if (!finder_.covers(database) || !goes_on()) continue;
       const wire::RespTree reply = server.ask({"SELECT", std::to_string(database)});
       if (!reply.is_ok()) return fail(server, "SELECT", reply);
@@ -145,6 +155,7 @@ class ServerSweep {
         if (finder_.count(key, result_.counts)) words.push_back(key);
       }
       if (!order_.deletes || words.size() == 1 || !goes_on()) continue;
+      if (!order_.marker.empty()) server.ask({order_.marker.begin(), order_.marker.end()});
       const wire::RespTree count = server.ask(words);
       if (count.kind != wire::RespTree::Kind::kInteger) return fail(server, "UNLINK", count);
       result_.counts.deleted += base::parse_integer<uint32_t>(count.text).value_or(0);

@@ -29,6 +29,10 @@ struct SweepOptions {
   /// Redis: a later migration ends a connection of this name, so a frozen sweep cannot delete the
   /// keys that it brings. May be empty.
   std::string connection_name{};
+  std::string client_command = "CLIENT";  ///< differs after `rename-command`
+  /// Redis: this PUBLISH precedes each deletion, so that a proxy with an older ring passes no
+  /// event of it on. May be empty.
+  std::vector<std::string> marker{};
 };
 
 struct SweptServer {
@@ -36,6 +40,7 @@ struct SweptServer {
   OrphanCount counts;
   bool is_partial = false;  ///< true if the sweep has ended at one of its limits
   std::string problem;      ///< why the sweep failed; `counts` is then incomplete
+  std::string databases{};  ///< see OrphanFinder::describe_databases(); may be empty
 };
 
 /// Returns, for each finder, why nothing may be deleted on its server: the server is also one of

@@ -207,6 +207,7 @@ class ShardRelease {
     const std::string keyspace = server.run({"INFO", "keyspace"});
     for (const auto& [database, size] : redis::Info(keyspace).databases()) {
       if (server.plan.only_database.value_or(database) != database) continue;
+      if (database != 0 && server.plan.db.value_or(database) != database) continue;
       server.run({"SELECT", std::to_string(database)});
       server.run({"DEL", cluster::kViewKey, cluster::kSequenceKey, redis::kMigrationFenceKey});
       if (!delete_canaries(server, end_of_scans)) {

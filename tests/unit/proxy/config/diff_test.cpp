@@ -19,6 +19,7 @@ namespace {
 void change(bool& value) { value = !value; }
 void change(std::optional<bool>& value) { value = !value.value_or(false); }
 void change(uint32_t& value) { ++value; }
+void change(std::optional<uint32_t>& value) { value = value ? *value + 1 : 0; }
 void change(uint64_t& value) { value += kKibibyte; }
 void change(Duration& value) { value += 1s; }
 void change(FileMode& value) { value.bits ^= 0100; }

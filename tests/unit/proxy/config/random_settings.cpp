@@ -37,6 +37,9 @@ class Draw {
   void value(const KeyTraits& traits, uint32_t& target) {
     target = static_cast<uint32_t>(number(traits.range));
   }
+  void value(const KeyTraits& traits, std::optional<uint32_t>& target) {
+    value(traits, target.emplace());
+  }
   void value(const KeyTraits& traits, uint64_t& target) { target = number(traits.range); }
   void value(const KeyTraits& traits, Duration& target) {
     const auto drawn = Duration(static_cast<int64_t>(number(traits.range)));
@@ -118,9 +121,9 @@ BackendSettings Draw::backend(const PoolSettings& pool, size_t index) {
   backend.tls.clear();
   backend.replicate_from.reset();
   if (index == 1 || pool.is_quorum()) backend.spare = false;
-  if (pool.is_quorum()) backend.db = 0;
+  if (pool.is_quorum()) backend.db.reset();
   backend.weight = std::min(backend.weight, ring::max_weight(pool.distribution));
-  if (pool.protocol == Protocol::kMemcached) backend.db = 0;
+  if (pool.protocol == Protocol::kMemcached) backend.db.reset();
   if (backend.password.empty()) backend.user.clear();
   if (backend.user.empty() && pool.protocol == Protocol::kMemcached) backend.password.clear();
   return backend;

@@ -39,6 +39,8 @@ TEST_CASE("every number, duration and size has a range, and its default lies in 
     uint64_t number = 0;
     if constexpr (std::is_same_v<T, uint32_t> || std::is_same_v<T, uint64_t>) {
       number = value;
+    } else if constexpr (std::is_same_v<T, std::optional<uint32_t>>) {
+      number = value.value_or(0);
     } else if constexpr (std::is_same_v<T, Duration>) {
       number = static_cast<uint64_t>(value.count());
     } else if constexpr (std::is_same_v<T, FileMode>) {

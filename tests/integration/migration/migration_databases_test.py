@@ -1,0 +1,85 @@
+"""A backend's `db` is the pool's only database on that server. Without one, all are the pool's."""
+
+import harness
+from harness import slow
+from harness.resp import Resp
+from migration.migrations import MigrationTest, keys_on
+
+
+class Databases(MigrationTest):
+    def foreign_client(self, server, database=1):
+        """Returns a client of another application, which has written 100 keys."""
+        client = self.enterContext(Resp(server.address))
+        client.ask_all([("SELECT", database), *(("SET", f"foreign:{n}", n) for n in range(100))])
+        return client
+
+    def test_a_written_db_keeps_each_change_from_the_other_databases(self):
+        (first,), (second,), (third,) = servers = self.nodes(3)
+        for (server,) in servers:
+            self.foreign_client(server)
+        (a,) = self.found("a", {"backends": [{"address": first.address, "db": 0}]})
+        self.fill(a, 200)
+        plan = self.ok(a.cli("backend", "add", second.address, "--dry-run"))
+        self.assertIn("nothing changes in database 1 (100 keys)", plan)
+        self.ok(a.cli("backend", "add", second.address, "--delete-orphans", "--yes"))
+        self.ok(a.cli("backend", "orphans", "--delete"))
+        self.ok(a.cli("backend", "replace", first.address, third.address, "--yes"))
+        self.assertEqual((self.missing(a, 200), keys_on(first)), ([], set()))
+        with Resp(a.proxy.address()) as client:
+            self.assertEqual(client.ask_all([("FLUSHALL", "SYNC"), ("DBSIZE",)]), [b"OK", 0])
+            self.assertNotIn(b"db1:", client.ask("INFO", "keyspace"))
+            for words in ("SWAPDB", 0, 1), ("MOVE", "key", 1), ("SELECT", 1):
+                self.assertEqual(client.ask(*words), b"ERR DB index is out of range")
+        self.assertEqual([len(keys_on(server, 1)) for (server,) in servers], [100] * 3)
+
+    def test_without_a_db_a_foreign_client_stops_the_plan_and_the_advice_works(self):
+        (first,), (second,) = self.nodes(2)
+        self.foreign_client(first)
+        (a,) = self.found_with_nodes([[first]])
+        self.fill(a, 200)
+        done = a.cli("backend", "add", second.address, "--yes")
+        self.assertRegex(done.stderr, f"another program .* uses database 1 of {first.address}.* write db = 0")
+        self.assertEqual((done.returncode, self.migration(a)), (1, {}))
+        with Resp(a.proxy.address()) as client:
+            client.ask("SELECT", 5)
+            a.pools["p"]["backends"] = [{"address": first.address, "db": 0}]
+            a.write_config()
+            self.ok(a.proxy.reload())
+            self.assertTrue(client.at_end())
+        self.ok(a.cli("backend", "add", second.address, "--yes"))
+        self.assertEqual((self.missing(a, 200), len(keys_on(first, 1))), ([], 100))
+
+    def test_without_a_db_the_plan_lists_each_database_and_knows_its_own_clients(self):
+        (first,), (second,) = self.nodes(2)
+        (a,) = self.found_with_nodes([[first]])
+        with Resp(a.proxy.address()) as client, Resp(first.address) as exporter:
+            client.ask_all([("SET", "k", 0), ("SELECT", 5), ("SET", "k", 5)])
+            exporter.ask("INFO")
+            plan = self.ok(a.cli("backend", "add", second.address, "--dry-run"))
+        self.assertRegex(plan, r"the pool has database 0 \(.*\) and database 5 \(1 key\), because")
+
+    @slow
+    def test_without_a_db_a_foreign_client_stops_the_deletion_of_orphans(self):
+        (first,), (second,) = self.nodes(2)
+        (a,) = self.found_with_nodes([[first], [second]])
+        self.foreign_client(first)
+        self.assertIn("database 1 (100 keys)", a.cli("backend", "orphans").stderr)
+        self.assertIn("another program", a.cli("backend", "orphans", "--delete").stderr)
+        self.assertEqual(len(keys_on(first, 1)), 100)
+
+    def test_backends_with_different_databases_flush_and_tell_of_only_their_own(self):
+        (first,), (second,) = self.nodes(2, options=("--notify-keyspace-events", "E$"))
+        backends = [first.address, {"address": second.address, "db": 3}]
+        (a,) = self.found("a", {"backends": backends})
+        self.ok(a.cli("backend", "weight", first.address, "2", "--yes"))  # from now on, FLUSHDB is a script
+        with Resp(a.proxy.address()) as client, Resp(a.proxy.address()) as subscriber:
+            subscriber.ask("PSUBSCRIBE", "__keyevent@*")
+            self.foreign_client(second, 0)
+            self.fill(a, 50)
+            self.assertEqual({subscriber.read()[3][:4] for _ in range(50)}, {b"key:"})
+            self.assertEqual(client.ask_all([("FLUSHDB",), ("DBSIZE",), ("FLUSHALL",)]), [b"OK", 0, b"OK"])
+        self.assertEqual(len(keys_on(second, 0)), 100)
+
+
+if __name__ == "__main__":
+    harness.main()
