@@ -13,7 +13,7 @@ Stop LastStreamIds::resolve(const Command& command, link::Backend& backend, std:
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   if (command.spec.id != wire::RedisCommand::kXread ||
-      !relay_.pools[session.pool].plan->may_hold_replies() ||
+      !relay_.pools[session.pool].plan->has_shard_replicas() ||
       std::ranges::count(arguments, "$") == 0 || command.raw.size() > limits::kReadBytes ||
       error_of_streams(command.spec.id, arguments)) {
     return std::nullopt;

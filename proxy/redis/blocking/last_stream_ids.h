@@ -1,4 +1,4 @@
-// LastStreamIds: replaces each "$" of XREAD BLOCK by the stream's last ID, under consistency "all".
+// LastStreamIds: replaces each "$" of XREAD BLOCK by the stream's last ID, in a pool with replicas.
 // A failover sends the command again, and "$" would then miss the entries that have come meanwhile.
 #pragma once
 
