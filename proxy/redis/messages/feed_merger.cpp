@@ -24,6 +24,10 @@ void FeedMerger::adopt(const Config& config) {
   const bool has_missed_view = is_new_term && config_.view != 0 &&
                                config.since != config_.view + 1 &&
                                !mutated(MessageMutation::kIgnoreMissedViews);
+  if (config.on_promotion != nullptr && config.primary != config_.primary &&
+      is_source(config_.primary) && is_source(config.primary)) {
+    config.on_promotion(find(config_.primary)->queue, find(config.primary)->queue);
+  }
   remove_if([&](const Feed& feed) {
     if (feed.server == config.primary) return has_missed_view;
     if (is_new_term) return !mutated(MessageMutation::kFormerSourcesStay);

@@ -44,6 +44,8 @@ class FeedMerger {
     /// Above these bounds of all queues, the feed that is furthest behind is removed.
     size_t max_bytes = 0;
     base::Duration max_wait{};
+    /// May save messages from the former primary's queue, which is then dropped.
+    void (*on_promotion)(MessageQueue& former, MessageQueue& promoted) = nullptr;
   };
   /// Applies a new plan, and removes the feeds that no longer count.
   void adopt(const Config& config);

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "consensus/base/text.h"
+#include "proxy/redis/pushes/expiry_events.h"
 #include "proxy/redis/pushes/feeds.h"
 
 namespace quorate::redis {
@@ -65,7 +66,8 @@ void ShardFeeds::adopt(Shard& shard, const PoolPlan& pool, const relay::ShardPla
                       .since = plan.since,
                       .awaited = std::span(shard.servers).subspan(1),
                       .max_bytes = fan_out_.max_waiting_bytes(pool.shards.size()),
-                      .max_wait = shard.max_wait});
+                      .max_wait = shard.max_wait,
+                      .on_promotion = keep_expiry_events});
 }
 
 void ShardFeeds::end(Shard& shard, std::string_view name) {
