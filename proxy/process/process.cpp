@@ -354,6 +354,7 @@ Takeover::Upcalls Process::takeover_upcalls() {
           },
       .on_client =
           [this](worker::TransferredClient client) { upgrader_.take_client(std::move(client)); },
+      .stop_expecting = [this](std::optional<uint64_t> id) { upgrader_.stop_expecting(id); },
       .fail =
           [this](std::string_view event, const std::string& why) {
             why.empty() ? cannot_start(event, {}) : cannot_start(event, {{"why", why}});

@@ -108,6 +108,19 @@ class RedisDialect final : public relay::Dialect {
   }
   void interrupt(Session& session) override { blocking_.interrupter.interrupt(session); }
 
+  bool take_back(Session& session) override { return blocking_.interrupter.take_back(session); }
+  bool keeps_reply(const Session& session) override {
+    return connection_.exec_replies.has(session);
+  }
+  std::string subscribe_commands(const Session& session) override {
+    return shared_.subscriptions.commands_of(session);
+  }
+  Wait await_messages(Session& session) override {
+    // During a switchover, a message may still be on its way from the former primary.
+    if (shared_.feeds.needs(session.listener_pool)) return Wait::kTransfer;
+    return shared_.feeds.has_received_all(session) ? Wait::kNone : Wait::kQuestion;
+  }
+
   bool redirect(link::Link& link, const link::ReplyPiece& error) override {
     if (link.redis.is_interrupted && blocking_.interrupter.on_error(link, error)) return true;
     if (relay_.primaries.is_in_shard(relay_.backends.of(link)))

@@ -166,6 +166,19 @@ class Dialect {
   /// Ends the blocking command and closes its client, because the proxy is shutting down.
   virtual void unblock_for_shutdown(Session&) {}
 
+  // --- upgrades (clients/session_transfer.h) ---
+
+  /// Returns false if nothing can be done now. Ends the wait of a blocked session: unless its
+  /// command has got something, that command is dispatched again.
+  virtual bool take_back(Session&) { return false; }
+  /// Returns true if the session's next command has been executed, and only fetches its reply.
+  virtual bool keeps_reply(const Session&) { return false; }
+  /// Returns the commands that give a new session the subscriptions of this one.
+  virtual std::string subscribe_commands(const Session&) { return {}; }
+  /// Returns Wait::kNone if the subscriber has all messages that were published before the first
+  /// call. Otherwise the caller asks again, but not while the session has Wait::kQuestion.
+  virtual session::Wait await_messages(Session&) { return session::Wait::kNone; }
+
   // --- pools whose replies wait for replicas ---
 
   /// Returns true if the forwarded request has keys, and the plan holds the replies for none of

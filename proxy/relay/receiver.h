@@ -13,6 +13,7 @@
 #include "backends/link/backend.h"
 #include "proxy/relay/clients/join.h"
 #include "proxy/relay/turn.h"
+#include "proxy/session/moved_client.h"
 
 namespace quorate::relay {
 
@@ -73,7 +74,9 @@ class Receiver {
   /// means that it has got no reply, and was not closed.
   virtual void on_dead_connection(link::Backend&, bool /*is_silent*/) {}
   /// An upgrade has moved a client here from the old process.
-  virtual void on_session_imported() {}
+  virtual void on_session_imported(Session&, const session::MovedClient&) {}
+  /// An upgrade moves the client to the new process. on_session_end() follows.
+  virtual void on_session_exported(Session&) {}
   /// The session is about to be freed.
   virtual void on_session_end(Session&) {}
   /// The pool has a new epoch, so its keys may have new owners. on_plan() follows.

@@ -16,7 +16,8 @@
 namespace quorate::session {
 
 struct BlockedCommand {
-  enum class Unblock : uint8_t { kNo, kTimeout, kError };
+  /// After kAgain the command is dispatched again, with the rest of its timeout.
+  enum class Unblock : uint8_t { kNo, kTimeout, kError, kAgain };
   /// What the current round knows about a key.
   enum class Existence : uint8_t { kUnknown, kAsked, kMissing, kMayExist };
   /// The way of a key whose poll was redirected by a node of a Redis Cluster.
@@ -31,6 +32,7 @@ struct BlockedCommand {
   const Redirect* redirect_of_next() const {
     return redirect && redirect->key == next ? &*redirect : nullptr;
   }
+  bool is_cut_short() const { return unblock == Unblock::kError || unblock == Unblock::kAgain; }
   /// Forgets what the round has seen, so that the next round begins with the first key.
   void end_round() {
     next = 0;
@@ -40,7 +42,7 @@ struct BlockedCommand {
     redirect.reset();
   }
 
-  /// WAIT, and XREAD with "$": the command. A pop on several backends: its name and its options.
+  /// The command. In a quorum pool, the last ID of a stream replaces its "$".
   std::vector<std::string> words;
   uint32_t slot = 0;
   bool is_silent = false;    ///< CLIENT REPLY OFF
@@ -62,13 +64,14 @@ struct BlockedCommand {
   bool is_asleep = false;            ///< no step is due until KeyWaiters wakes the command
   bool is_asked = false;             ///< a try is in flight; not for polls
 
-  // Consistency "all" only. `words` is the whole command.
+  // Consistency "all" only.
   const wire::CommandSpec* spec = nullptr;
   uint64_t ticket = 0;  ///< the order of arrival in the process
 
   // Polls only.
-  size_t polled_end = 0;  ///< the poll in flight covers the keys from `next` up to this index
-  std::string refusal;    ///< the backend's error when the poll was queued there
+  size_t first_option = 0;  ///< the index of the word behind the keys
+  size_t polled_end = 0;    ///< the poll in flight covers the keys from `next` up to this index
+  std::string refusal;      ///< the backend's error when the poll was queued there
   std::optional<Redirect> redirect;
 
   // Quorum pools only.

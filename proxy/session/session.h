@@ -284,6 +284,7 @@ struct Session : link::Channel, SlowPathFlags {
   link::Link* pin = nullptr;   ///< the current pinned connection; see set_pin()
   bool holds_pin = false;      ///< a transaction or WATCH is open: keep `pin` even when idle
   bool buffers_lent = false;   ///< lent connections are read even if the client does not read
+  bool is_expected = false;    ///< the old process of an upgrade still reads and writes the socket
   PeerAddress peer;
   const std::string* listener = nullptr;  ///< the listening address; outlives the session
   std::unique_ptr<LargeInput> large;

@@ -59,6 +59,8 @@ struct Subscriber {
   bool has_queued = false;
   /// Another client has named this client in CLIENT TRACKING ON REDIRECT.
   bool is_redirect_target = false;
+  /// The new process of an upgrade keeps the client's messages, so this one sends no more.
+  bool is_muted = false;
   /// The time when the unsent output rose above the soft limit for subscribers.
   base::Instant slow_since = base::kNever;
 

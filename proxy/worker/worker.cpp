@@ -394,6 +394,7 @@ void Worker::refuse(io::Stream& stream, cluster::PoolId pool, std::string_view r
 
 void Worker::close_session(Session& session) {
   if (session.io == nullptr) return relay_.on_unread(session, now());
+  if (session.is_expected) forget_expected(session);
   io::Stream& stream = stream_of(session);
   facts_.pool_clients[session.listener_pool].fetch_sub(1, std::memory_order_relaxed);
   relay_.on_client_closed(session, now());
@@ -613,6 +614,8 @@ void Worker::flush_link(link::Link& link) {
 
 [[gnu::always_inline]] inline void Worker::flush_session(Session& session) {
   if (session.wants_close) return close_session(session);
+  if (session.is_expected) [[unlikely]]
+    return flush_expected(session);
   io::Stream& stream = stream_of(session);
   while (!stream.is_writing() && !session.output.empty()) {
     Gather gather;

@@ -72,10 +72,14 @@ class Worker {
   void report_quiescence(quorum::OwnerWork work, std::function<void(bool)> answer);
   /// Stops accepting, and passes each client to `take` when it can move to another process. `take`
   /// runs on the worker's thread. A client leaves only within the sum of allow_transfers().
-  void give_clients(std::function<void(TransferBatch)> take);
+  void give_clients(bool takes_state, std::function<void(TransferBatch)> take);
   void allow_transfers(uint32_t count);
+  /// See relay::SessionTransfer::on_answer().
+  void on_announced(uint64_t client_id, bool is_subscribed);
   /// Serves a client of another process, or closes it if this process has no place for it.
   void take_client(TransferredClient transferred);
+  /// Forgets an announced client that will not come; without an id, all of them.
+  void stop_expecting(std::optional<uint64_t> client_id);
   void drain();
   void stop();
   void answer(session::ClientQuestion question, std::function<void(session::ClientAnswer)> then);
@@ -107,13 +111,20 @@ class Worker {
  private:
   struct Dialects;  // hidden, so that the control thread's code does not compile their headers
   struct Export {
-    Export(relay::Core& core, std::function<void(TransferBatch)> taker)
-        : transfer(core), take(std::move(taker)) {}
+    Export(relay::Core& core, bool takes_state, std::function<void(TransferBatch)> taker)
+        : transfer(core, takes_state), take(std::move(taker)) {}
 
     relay::SessionTransfer transfer;
     std::function<void(TransferBatch)> take;
     size_t allowed = 0;
     std::optional<uint32_t> reported;  // the last TransferBatch::staying
+  };
+  /// A subscriber that the old process has announced.
+  struct Expected {
+    base::SlabId session;
+    session::MovedClient::TopicCounts topics;
+    std::function<void(bool)> answer;  // empty once it was called
+    bool has_commands = false;         // the session has got all commands that subscribe
   };
   /// A connection that is no client yet. Its listener may close meanwhile.
   struct Arrival {
@@ -191,6 +202,13 @@ class Worker {
   relay::Session& open_session(io::Stream& stream, cluster::PoolId pool, uint64_t client_id,
                                const std::string* address);
   void import_client(TransferredClient& transferred);
+  /// Both return nullptr if the client is closed.
+  relay::Session* open_moved(TransferredClient& transferred);
+  relay::Session* take_expected(const session::MovedClient& client);
+  bool restore_tls(io::Stream& stream, const session::MovedClient& client);
+  /// Takes the place of flush_session() while the session is expected.
+  void flush_expected(relay::Session& session);
+  void forget_expected(const relay::Session& session);
   void export_clients();
   void refuse(io::Stream& stream, cluster::PoolId pool, std::string_view redis_error,
               std::string_view memcached_error);
@@ -224,7 +242,8 @@ class Worker {
   io::TlsAcceptor handshakes_{&loop_, tls::Party::kClient, {}};
   io::ProxyHeaderReader proxy_headers_{&loop_, client_side_};
   common::Refusals refused_headers_{"PROXY protocol failed", {"header"}};
-  std::unique_ptr<Export> export_;  // only after give_clients()
+  std::unique_ptr<Export> export_;         // only after give_clients()
+  std::map<uint64_t, Expected> expected_;  // by client id
   std::vector<link::Link*> flushing_links_;
   std::map<uint64_t, base::SlabId> delivering_;  // by client id
   std::thread thread_;

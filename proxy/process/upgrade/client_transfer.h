@@ -25,8 +25,13 @@ class ClientTransfer final : private Channel::Listener {
  public:
   /// Makes the workers stop accepting. `before_clients` sends what the clients may depend on.
   ClientTransfer(Channel& channel, const control::Workers& workers, common::Mailbox& mailbox,
-                 std::function<void()> before_clients);
+                 uint16_t format, std::function<void()> before_clients);
 
+  /// Returns false if a worker of this process must take the client first.
+  bool can_pass_on(const session::MovedClient& client) const {
+    return client.step == session::MovedClient::Step::kOnly &&
+           (takes_state_ || !client.has_state());
+  }
   /// Passes on a client that has just come from an even older process. That process has had the
   /// client's memory and descriptor, so its clients bound these.
   void pass_on(worker::TransferredClient transferred);
@@ -39,15 +44,22 @@ class ClientTransfer final : private Channel::Listener {
   bool is_complete() const;
 
  private:
+  /// A MovedClient that has not arrived yet.
+  struct Sent {
+    worker::Worker* sender;  ///< nullptr after pass_on()
+    bool is_announcement;
+  };
+
   void on_clients(uint32_t worker, worker::TransferBatch& clients);
   void on_message(Message message, common::Descriptor descriptor) override;
   void on_closed(const std::string& problem) override;
 
   Channel& channel_;
   const control::Workers& workers_;
+  const bool takes_state_;
   std::function<void()> before_clients_;
   std::vector<std::optional<uint32_t>> staying_;  // by worker; nullopt before its first report
-  std::deque<worker::Worker*> senders_;           // of the clients on their way; see pass_on()
+  std::deque<Sent> sent_;
   uint64_t moved_ = 0;
 };
 

@@ -19,6 +19,7 @@ constexpr link::Selection kRawClient = 1U << 31;
 constexpr link::Selection kSentinelLogin = 1U << 29;
 constexpr link::Selection kProxiedClient = 1U << 28;
 constexpr link::Selection kAtSentinelPort = 1U << 27;
+constexpr link::Selection kHasState = 1U << 26;
 
 struct UpgradeFormat {
   static void fields(auto& /*io*/, Is<ErrorOutput> auto& /*m*/) {}
@@ -48,6 +49,8 @@ struct UpgradeFormat {
   static void fields(auto& io, Is<Stages> auto& m) { io(m.encoded); }
   static void fields(auto& io, Is<Databases> auto& m) { io(m.text); }
   static void fields(auto& io, Is<Workloads> auto& m) { io(m.encoded); }
+  static void fields(auto& io, Is<Expects> auto& m) { io(m.client_id, m.is_subscribed); }
+  static void fields(auto& io, Is<Withdrawn> auto& m) { io(m.client_id); }
   static void fields(auto& io, Is<Waiting> auto& m) { io(m.reason); }
   static void fields(auto& io, Is<Ready> auto& m) { io.list(m.warnings, sizeof(uint32_t)); }
   static void fields(auto& io, Is<Script> auto& m) { io(m.pool, m.body); }
@@ -57,12 +60,18 @@ struct UpgradeFormat {
     io.list(m.pauses, sizeof(uint64_t));
     io(m.has_been_ready);
   }
+  static void fields(auto& io, Is<session::MovedClient::Tracking> auto& m) {
+    io(m.broadcasts, m.opts_in, m.opts_out, m.skips_own, m.caching, m.lost_target, m.redirect);
+    io.list(m.prefixes, sizeof(uint32_t));
+  }
   static void fields(auto& io, Is<session::MovedClient> auto& m) {
+    using Step = session::MovedClient::Step;
     io(m.pool, m.listener, m.id, m.age_s, m.idle_s);
     io.choice(m.flavor, link::Flavor::kMemcachedBinary);
     link::Selection selection =
         m.selection | (m.is_raw ? kRawClient : 0) | (m.has_sentinel_login ? kSentinelLogin : 0) |
-        (m.at_sentinel_port ? kAtSentinelPort : 0) | (m.peer.ip_bytes != 0 ? kProxiedClient : 0);
+        (m.at_sentinel_port ? kAtSentinelPort : 0) | (m.peer.ip_bytes != 0 ? kProxiedClient : 0) |
+        (m.has_state() ? kHasState : 0);
     io(selection, m.failed_logins, m.flavor_known, m.authenticated, m.replies_off,
        m.skip_next_reply, m.has_written, m.has_uncounted_write, m.user, m.name, m.library_name,
        m.library_version, m.no_evict, m.follows_redirects, m.unread, m.tls);
@@ -71,15 +80,25 @@ struct UpgradeFormat {
       io(m.peer.port, m.peer.ip_bytes);
       io.require(m.peer.ip_bytes == 4 || m.peer.ip_bytes == 16);
     }
-    io.assign(m.selection,
-              selection & ~(kRawClient | kSentinelLogin | kProxiedClient | kAtSentinelPort));
+    if ((selection & kHasState) != 0) {
+      io.choice(m.step, Step::kAnnounced);
+      io(m.topics.of_pool, m.topics.of_sentinel, m.watch_lost, m.is_redirect_target);
+      bool tracks = m.tracking.has_value();
+      auto tracking = m.tracking.value_or(session::MovedClient::Tracking{});
+      io(tracks, tracking);
+      if (tracks) io.assign(m.tracking, tracking);
+    }
+    io.assign(m.selection, selection & ~(kRawClient | kSentinelLogin | kProxiedClient |
+                                         kAtSentinelPort | kHasState));
     io.assign(m.has_sentinel_login, (selection & kSentinelLogin) != 0);
     io.assign(m.at_sentinel_port, (selection & kAtSentinelPort) != 0);
     io.assign(m.is_raw, (selection & kRawClient) != 0);
     io.require((link::with_database(m.selection, 0) & ~(link::kNoTouch | link::kImportSource)) ==
                0);
     io.require(link::database_of(m.selection) < link::kOpenDatabase);
-    io.require(m.unread.size() <= session::MovedClient::kMaxBytes);
+    io.require(m.unread.size() <= (m.step == Step::kAnnouncement
+                                       ? session::MovedClient::kMaxSubscribeBytes
+                                       : session::MovedClient::kMaxBytes));
   }
 };
 

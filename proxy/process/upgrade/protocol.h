@@ -9,7 +9,8 @@
 //                      ──── Script…, Commit ────► accepts connections
 //   stops accepting    ◄──────── Serving ────────
 //                      ─ Script…, MovedClient… ─►
-//                      ◄─────── Received… ───────
+//                      ◄── Received…, Expects… ──
+//                      ─────── Withdrawn… ──────►
 //
 // Until Serving, the old process can kill the new one and go on. The encoding of Hello never
 // changes. Any other change needs a new kFormat, and a program reads the formats of older releases.
@@ -29,11 +30,14 @@
 
 namespace quorate::process::upgrade {
 
-inline constexpr uint16_t kFormat = 1;
+/// Format 2 adds the clients with MovedClient::has_state(), Expects and Withdrawn. A program that
+/// reads only format 1 gets none of them.
+inline constexpr uint16_t kFormat = 2;
+inline constexpr uint16_t kOldestFormat = 1;
 inline constexpr size_t kMaxMessageBytes = 32 * limits::kMiB;
 
 struct Hello {
-  uint16_t oldest_format = kFormat;  ///< the formats that the new program reads
+  uint16_t oldest_format = kOldestFormat;  ///< the formats that the new program reads
   uint16_t newest_format = kFormat;
   uint32_t pid = 0;
   std::string release;
@@ -106,10 +110,19 @@ struct Databases {
 struct Workloads {
   std::string encoded;
 };
+/// The answer to the announcement of a subscriber.
+struct Expects {
+  uint64_t client_id = 0;
+  bool is_subscribed = false;
+};
+/// An announced subscriber will not come.
+struct Withdrawn {
+  uint64_t client_id = 0;
+};
 
-using Message =
-    std::variant<Hello, Socket, ErrorOutput, Offer, Subscribed, Waiting, Ready, Script, Commit,
-                 Serving, session::MovedClient, Received, ReadySince, Stages, Databases, Workloads>;
+using Message = std::variant<Hello, Socket, ErrorOutput, Offer, Subscribed, Waiting, Ready, Script,
+                             Commit, Serving, session::MovedClient, Received, ReadySince, Stages,
+                             Databases, Workloads, Expects, Withdrawn>;
 
 std::string encode(const Message& message);
 base::Result<Message, base::DecodeError> decode(std::string_view bytes);

@@ -225,6 +225,7 @@ void StateTransfer::on_workloads(const upgrade::Workloads& workloads) {
 
 void StateTransfer::on_commit(const upgrade::Commit& commit) {
   facts_.next_client_id = commit.next_client_id;
+  facts_.awaits_clients = true;
   if (commit.has_been_ready) pages_.set_has_been_ready();
   for (const upgrade::Commit::Pause& pause : commit.pauses) {
     const relay::PoolPlan* pool = topology_.plan().pool_named(pause.pool);

@@ -57,6 +57,7 @@ class StateTransfer : StateTransferDependencies {
   void on_stages(const upgrade::Stages& stages);
   void on_workloads(const upgrade::Workloads& workloads);
   void on_commit(const upgrade::Commit& commit);
+  void on_last_client() { facts_.awaits_clients = false; }
 
  private:
   uint64_t script_puts_ = 0;

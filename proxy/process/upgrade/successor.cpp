@@ -103,13 +103,15 @@ void Successor::on_message(Message message, common::Descriptor /*descriptor*/) {
 }
 
 void Successor::on_hello(const Hello& hello) {
-  if (kFormat < hello.oldest_format || hello.newest_format < kFormat) {
+  if (kFormat < hello.oldest_format || hello.newest_format < kOldestFormat) {
     return give_up("release " + hello.release + " reads the handover formats " +
                    std::to_string(hello.oldest_format) + " to " +
                    std::to_string(hello.newest_format) + ", but this process writes format " +
-                   std::to_string(kFormat) + ", so it needs a restart");
+                   std::to_string(kOldestFormat) + " or " + std::to_string(kFormat) +
+                   ", so it needs a restart");
   }
   stage_ = Stage::kSubscribed;
+  format_ = std::min(hello.newest_format, kFormat);
   outcome_.new_pid = hello.pid;
   outcome_.new_release = hello.release;
   if (const auto problem = upcalls_.send_offer()) give_up(*problem);

@@ -30,6 +30,8 @@ class Successor final : private Channel::Listener {
   /// Starts the program, which has `timeout` to serve. REQUIRES: !is_starting().
   void start(const std::vector<std::string>& command, base::Duration timeout, base::Instant now);
   bool is_starting() const { return stage_ != Stage::kNone; }
+  /// Returns the format that both processes use.
+  uint16_t format() const { return format_; }
   /// Ends an attempt, if there is one, with this problem.
   void give_up(const std::string& problem);
   void on_tick(base::Instant now);
@@ -45,6 +47,7 @@ class Successor final : private Channel::Listener {
   Channel& channel_;
   Upcalls upcalls_;
   Stage stage_ = Stage::kNone;
+  uint16_t format_ = kOldestFormat;
   std::string path_;
   std::optional<NewProgram> program_;  // after a failure: until its end was seen
   base::Duration timeout_{};

@@ -67,14 +67,22 @@ void Takeover::on_message(upgrade::Message message, common::Descriptor descripto
   } else if (std::holds_alternative<upgrade::Commit>(message) && stage_ == Stage::kReady) {
     on_commit(std::get<upgrade::Commit>(message));
   } else if (client != nullptr && stage_ == Stage::kServing) {
-    channel_.send(upgrade::Received{});
-    if (descriptor.is_open())
-      return upcalls_.on_client({std::move(descriptor), std::move(*client)});
-    common::log_warn("client lost in the upgrade",
-                     {{"pool", client->pool}, {"why", "too many open files"}});
+    on_client(std::move(*client), std::move(descriptor));
+  } else if (const auto* withdrawn = std::get_if<upgrade::Withdrawn>(&message)) {
+    upcalls_.stop_expecting(withdrawn->client_id);
   } else {
     refuse("a message is out of order");
   }
+}
+
+void Takeover::on_client(session::MovedClient client, common::Descriptor socket) {
+  using Step = session::MovedClient::Step;
+  channel_.send(upgrade::Received{});
+  if (socket.is_open() || client.step == Step::kAnnounced)
+    return upcalls_.on_client({std::move(socket), std::move(client)});
+  if (client.step == Step::kAnnouncement) return answer({client.id, false});
+  common::log_warn("client lost in the upgrade",
+                   {{"pool", client.pool}, {"why", "too many open files"}});
 }
 
 void Takeover::on_greeting_answered(upgrade::Message& message, common::Descriptor descriptor) {
@@ -120,7 +128,10 @@ void Takeover::on_closed(const std::string& problem) {
     return;
   }
   if (!problem.empty()) common::log_error("cannot talk with the old process", {{"why", problem}});
-  if (stage_ != Stage::kServing) upcalls_.fail("the old process has given up the upgrade", "");
+  if (stage_ != Stage::kServing)
+    return upcalls_.fail("the old process has given up the upgrade", "");
+  state_.on_last_client();
+  upcalls_.stop_expecting(std::nullopt);
 }
 
 }  // namespace quorate::process

@@ -43,6 +43,8 @@ class Takeover final : public control::Component, upgrade::Channel::Listener, Ta
     /// The old process stops accepting.
     std::function<void()> on_serving;
     std::function<void(worker::TransferredClient)> on_client;
+    /// An announced client will not come; without an id, none will.
+    std::function<void(std::optional<uint64_t>)> stop_expecting;
     /// Stops the process. `why` may be empty.
     std::function<void(std::string_view event, const std::string& why)> fail;
   };
@@ -68,6 +70,7 @@ class Takeover final : public control::Component, upgrade::Channel::Listener, Ta
   bool is_taking_over() const { return stage_ != Stage::kNone && stage_ != Stage::kServing; }
   /// Returns true while clients may still come from the old process.
   bool awaits_clients() const { return channel_.is_open(); }
+  void answer(upgrade::Expects expects) { channel_.send(expects); }
 
  private:
   /// From kJoined on, this process has its place in the cluster, or needs none.
@@ -76,6 +79,7 @@ class Takeover final : public control::Component, upgrade::Channel::Listener, Ta
   void on_message(upgrade::Message message, common::Descriptor descriptor) override;
   void on_closed(const std::string& problem) override;
   void on_greeting_answered(upgrade::Message& message, common::Descriptor descriptor);
+  void on_client(session::MovedClient client, common::Descriptor socket);
   void on_commit(const upgrade::Commit& commit);
   void refuse(const std::string& problem);
   /// Adds warnings to the answer of `quorate upgrade`.

@@ -54,9 +54,19 @@ void Upgrader::begin(const std::string& body, Answer answer) {
 }
 
 void Upgrader::take_client(worker::TransferredClient client) {
-  if (client_transfer_) return client_transfer_->pass_on(std::move(client));
-  const size_t worker = client.client.id % workers_.size();
-  workers_[worker]->take_client(std::move(client));
+  if (client_transfer_ && client_transfer_->can_pass_on(client.client))
+    return client_transfer_->pass_on(std::move(client));
+  const uint64_t id = client.client.id;
+  if (client.client.step == session::MovedClient::Step::kAnnouncement) {
+    client.answer = [this, id](bool is_subscribed) {
+      mailbox_.post([this, id, is_subscribed] { takeover_.answer({id, is_subscribed}); });
+    };
+  }
+  workers_[session::worker_of_moved(id, workers_.size())]->take_client(std::move(client));
+}
+
+void Upgrader::stop_expecting(std::optional<uint64_t> client_id) {
+  for (const auto& worker : workers_) worker->stop_expecting(client_id);
 }
 
 std::optional<std::string> Upgrader::refusal_for_changes() const {
@@ -124,7 +134,7 @@ void Upgrader::on_replaced() {
   common::log_info("upgraded", {{"pid", outcome_.new_pid}, {"version", outcome_.new_release}});
   if (std::exchange(has_postponed_reload_, false)) ::kill(successor, SIGHUP);
   replaced_at_ = common::monotonic_now();
-  client_transfer_.emplace(channel_, workers_, mailbox_,
+  client_transfer_.emplace(channel_, workers_, mailbox_, successor_.format(),
                            [this] { state_.send_new_scripts(channel_); });
   sockets_.leave_files();
   listeners_.close_all();

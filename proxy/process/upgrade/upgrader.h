@@ -36,7 +36,7 @@ struct UpgraderDependencies {
   MembershipDriver& membership_;
   ServiceManager& service_;
   StateTransfer& state_;
-  const Takeover& takeover_;
+  Takeover& takeover_;
 };
 
 class Upgrader final : public control::Component, UpgraderDependencies {
@@ -63,6 +63,8 @@ class Upgrader final : public control::Component, UpgraderDependencies {
   void leave() { leave(settings_.drain_timeout); }
   /// Gives a client of an older process to a worker, or to the process that has replaced this one.
   void take_client(worker::TransferredClient client);
+  /// See Worker::stop_expecting().
+  void stop_expecting(std::optional<uint64_t> client_id);
   void on_tick(const control::Tick& tick) override;
   void close() override { channel_.close(); }
 

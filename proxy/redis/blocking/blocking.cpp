@@ -127,18 +127,13 @@ DispatchResult Blocking::block_on_several(const Command& command) {
   if (const auto error = error_of_pop(spec.id, arguments)) return replies_.refuse(session, *error);
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   auto blocked = std::make_unique<BlockedCommand>();
-  size_t behind_keys = 0;
   for (const auto key : keys) {
     link::Backend& backend = relay_.backends.for_key(pool, arguments[key.index]);
     if (const Stop stop = databases_.require(session, backend)) return *stop;
     blocked->keys.emplace_back(arguments[key.index]);
-    behind_keys = key.index + 1;
+    blocked->first_option = key.index + 1;
   }
-  blocked->words.emplace_back(arguments.front());
-  if (spec.id == RedisCommand::kBlmpop || spec.id == RedisCommand::kBzmpop) {
-    for (const std::string_view word : arguments.subspan(behind_keys))
-      blocked->words.emplace_back(word);
-  }
+  blocked->words.assign(arguments.begin(), arguments.end());
   rounds_.begin(session, std::move(blocked), *timeout, true);
   steps_.next(session);
   return kDone;

@@ -1,6 +1,8 @@
 #include "proxy/redis/blocking/blocking_rounds.h"
 
+#include <chrono>
 #include <string>
+#include <vector>
 
 namespace quorate::redis {
 
@@ -40,7 +42,28 @@ void BlockingRounds::end(Session& session, std::string_view reply) {
   relay_.output.answer(session, blocked->slot, reply, blocked->is_silent);
 }
 
+void BlockingRounds::dispatch_again(Session& session) {
+  waiters_.remove(session);
+  const auto blocked = std::move(session.blocked);
+  relay_.pools.restore_pool(session);
+  const std::vector<std::string_view> words(blocked->words.begin(), blocked->words.end());
+  const wire::CommandSpec* spec = wire::find_command(words.front());  // WAITAOF has none
+  const Milliseconds left =
+      blocked->deadline == base::kNever
+          ? Milliseconds::max()
+          : std::chrono::ceil<Milliseconds>(blocked->deadline - relay_.turn.now());
+  base::ByteChain command;
+  command.append(
+      relay_.chunks,
+      with_timeout(spec != nullptr ? spec->id : wire::RedisCommand::kUnknown, words, left));
+  relay_.held.dispatch_again(
+      session, {.slot = blocked->slot, .shape = blocked->is_silent ? relay::kSilent : relay::kAsIs},
+      command);
+}
+
 void BlockingRounds::end_unblocked(Session& session) {
+  if (session.blocked->unblock == session::BlockedCommand::Unblock::kAgain)
+    return dispatch_again(session);
   if (is_shut_down(session)) session.closing = session.blocked->is_silent = true;
   end(session, kUnblocked);
 }

@@ -49,8 +49,8 @@ class BlockingRounds final : public Receiver {
   /// command of the session is in flight.
   void end_early(Session& session, std::string_view reply);
 
-  /// Ends session.blocked, which was unblocked with an error. In a shutdown, the client is closed
-  /// in place of the error, because client libraries reconnect only then.
+  /// Ends session.blocked, which is_cut_short(). In a shutdown, the client is closed in place of
+  /// the error, because client libraries reconnect only then.
   void end_unblocked(Session& session);
   /// Returns true if the proxy has ended the session's input.
   static bool is_shut_down(const Session& session) {
@@ -63,6 +63,8 @@ class BlockingRounds final : public Receiver {
                    RequestEnd outcome) override;
 
  private:
+  void dispatch_again(Session& session);
+
   Core& relay_;
   KeyWaiters& waiters_;
   const Judge judge_;

@@ -43,12 +43,12 @@ bool keep_lowest(std::string_view reply, std::vector<int64_t>& least) {
 /// Appends the blocked command with only the keys of its poll.
 void append_part(const BlockedCommand& blocked, std::string& out) {
   std::vector<std::string_view> words = {blocked.words.front()};
-  const bool counts_keys = blocked.words.size() > 1;  // BLMPOP 0 2 a b LEFT
+  const bool counts_keys = blocked.first_option > 1 + blocked.keys.size();  // BLMPOP 0 2 a b LEFT
   const std::string count = std::to_string(blocked.polled_end - blocked.next);
   if (counts_keys) words.insert(words.end(), {kPollTimeout, count});
   for (size_t i = blocked.next; i < blocked.polled_end; ++i) words.push_back(blocked.keys[i]);
-  words.insert(words.end(), blocked.words.begin() + 1, blocked.words.end());
-  if (!counts_keys) words.push_back(kPollTimeout);
+  for (size_t i = blocked.first_option; i < blocked.words.size(); ++i)
+    words.push_back(counts_keys ? std::string_view(blocked.words[i]) : kPollTimeout);
   wire::append_command(out, words);
 }
 
@@ -57,9 +57,7 @@ void append_part(const BlockedCommand& blocked, std::string& out) {
 void BlockingSteps::next(Session& session) {
   const BlockedCommand& blocked = *session.blocked;
   if (session.pin != nullptr) return;  // a step is not answered yet
-  if (blocked.unblock == BlockedCommand::Unblock::kError) {
-    return rounds_.end_unblocked(session);
-  }
+  if (blocked.is_cut_short()) return rounds_.end_unblocked(session);
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout) return end_waiting(session);
   if (!blocked.is_wait) return next_of_pop(session);
   for (; blocked.next < blocked.backends.size(); ++session.blocked->next) {

@@ -91,7 +91,7 @@ void ShardPops::next(Session& session) {
     return relay_.pools.restore_pool(session);
   }
   if (blocked.is_asked) return;
-  if (blocked.unblock == BlockedCommand::Unblock::kError) {
+  if (blocked.is_cut_short()) {
     queues_.remove(session);
     return rounds_.end_unblocked(session);
   }

@@ -37,6 +37,8 @@ class ExecReplies {
   void forward(const Command& command);
   /// Stores the backend's reply until EXEC is dispatched again.
   void keep(const Session& session, const Join& join);
+  /// Returns true from await() until send_kept().
+  bool has(const Session& session) { return execs_.find(session) != nullptr; }
   /// Returns false if no reply is stored for the session. Otherwise sends the completed reply.
   bool send_kept(Session& session);
   /// Runs the commands `own`, and sends the backend's `reply` with their replies inserted.

@@ -1,6 +1,7 @@
 #include "proxy/redis/connection/tracking_commands.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "backends/wire/resp_write.h"
@@ -57,10 +58,9 @@ DispatchResult TrackingCommands::client_tracking(const Command& command) {
       const auto id = base::parse_integer<int64_t>(arguments[++i]);
       if (!id) return replies_.refuse(session, "ERR value is not an integer or out of range");
       Target& target = targets_[session];
-      if (!target.is_answered) {
-        if (!std::exchange(target.is_asked, true)) locate(session, static_cast<uint64_t>(*id));
-        return Wait::kQuestion;
-      }
+      if (const Wait wait = search(session, target, static_cast<uint64_t>(*id));
+          wait != Wait::kNone)
+        return wait;
       if (!target.place) {
         return replies_.refuse(session, "ERR The client ID you want redirect to does not exist");
       }
@@ -197,6 +197,23 @@ DispatchResult TrackingCommands::turn_on(Session& session, TrackingOptions optio
                            "ERR the prefixes of CLIENT TRACKING are too long, or too many");
   }
   return invalidations_.turn_on(session, std::move(options), prefixes);
+}
+
+Wait TrackingCommands::search(Session& session, Target& target, uint64_t client_id) {
+  constexpr base::Duration kTimeToArrive = std::chrono::seconds(2);
+  if (!target.is_answered) {
+    if (std::exchange(target.is_asked, true)) return Wait::kQuestion;
+    // The last search begins after the last arrival.
+    target.until = std::min(
+        target.until,
+        relay_.turn.now() + (relay_.facts.awaits_clients ? kTimeToArrive : base::Duration{}));
+    locate(session, client_id);
+    return Wait::kQuestion;
+  }
+  if (target.place || target.until <= relay_.turn.now()) return Wait::kNone;
+  target.is_asked = target.is_answered = false;
+  relay_.primaries.resume_soon();
+  return Wait::kPrimary;
 }
 
 void TrackingCommands::locate(Session& session, uint64_t client_id) {

@@ -43,8 +43,11 @@ class TrackingCommands {
     bool is_asked = false;  // another event may resume the session before the answer
     bool is_answered = false;
     std::optional<session::ClientPlace> place;
+    base::Instant until = base::kNever;  // an upgrade may bring the client
   };
 
+  /// Returns Wait::kNone when the search has ended.
+  Wait search(Session& session, Target& target, uint64_t client_id);
   DispatchResult turn_on(Session& session, session::TrackingOptions options,
                          const std::vector<std::string>& prefixes);
   /// Asks all workers for the client with this ID.

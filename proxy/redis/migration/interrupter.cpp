@@ -77,6 +77,24 @@ void Interrupter::try_later(Interruption& interruption, base::Duration delay) {
   relay_.turn.wake_at(interruption.due);
 }
 
+bool Interrupter::take_back(Session& session) {
+  using Unblock = session::BlockedCommand::Unblock;
+  const bool has_steps = session.blocked != nullptr && session.blocked->unblock == Unblock::kNo;
+  if (has_steps) {
+    session.blocked->unblock = Unblock::kAgain;
+    relay_.clients.schedule(session);
+  }
+  link::Link* pin = session.pin;
+  if (pin == nullptr || pin->state() != link::LinkState::kReady || pin->pendings().size() != 1 ||
+      !pin->pendings().back().is_blocking || !pin->sync.in_flight.empty()) {
+    return has_steps;
+  }
+  pin->retire();  // a late CLIENT UNBLOCK must not hit the link's next user
+  if (std::exchange(session.holds_pin, false)) relay_.dialects.of(session).on_pin_lost(session);
+  interrupt(session);
+  return true;
+}
+
 bool Interrupter::ask(const link::Link& pin, const std::vector<std::string_view>& words,
                       size_t word) {
   link::Link* link = relay_.links.for_question(relay_.backends.of(pin));

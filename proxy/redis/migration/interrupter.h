@@ -1,7 +1,7 @@
-// Interrupter: takes a blocked command back from its server, for the pause of a migration. Only the
-// server knows whether a pop has got an element, so it is asked with CLIENT UNBLOCK on a main link.
-// A command that has got something is answered. Any other is dispatched again, with the rest of its
-// timeout.
+// Interrupter: takes a blocked command back from its server, for the pause of a migration or for an
+// upgrade. Only the server knows whether a pop has got an element, so it is asked with CLIENT
+// UNBLOCK on a main link. A command that has got something is answered. Any other is dispatched
+// again, with the rest of its timeout.
 //
 // XREAD with "$" would miss the entries that are added before it blocks again. So the last ID of
 // each such stream is read first, and replaces "$". If the command is still blocked after that, it
@@ -31,6 +31,8 @@ class Interrupter final : public Receiver {
   /// `is_suspect`, the link counts as dead if the server has no such command.
   /// REQUIRES: that command is the link's only request, and the session has no WATCH.
   void move(Session& session, bool is_suspect);
+  /// See Dialect::take_back().
+  bool take_back(Session& session);
   /// Returns true if the error is the result of interrupt(), and the link's request is finished.
   bool on_error(link::Link& link, const link::ReplyPiece& error);
 

@@ -157,7 +157,7 @@ void WriteFilter::on_plan() {
   });
 }
 
-void WriteFilter::on_session_imported() {
+void WriteFilter::on_session_imported(Session&, const session::MovedClient&) {
   // The old process has acknowledged the client's writes.
   if (!base::mutated(NearMutation::kIgnoreUpgrade)) ++relay_.facts.writes->generation();
 }

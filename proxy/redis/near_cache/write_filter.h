@@ -27,7 +27,7 @@ class WriteFilter final : public Filter, public Receiver {
   bool is_needed(const PoolPlan& pool) const override;
   DispatchResult run(const Command& command, const Next& next) override;
   void on_plan() override;
-  void on_session_imported() override;
+  void on_session_imported(Session&, const session::MovedClient&) override;
   void on_link_closing(const link::Link& link, relay::LinkLoss) override;
 
  private:

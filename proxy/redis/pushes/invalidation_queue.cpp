@@ -100,15 +100,20 @@ void InvalidationQueue::send(Session& session, std::string_view keys) {
   } else if (options.target.worker != relay_.worker) {
     relay_.turn.invalidations.push_back({.to = options.target,
                                          .from = {.worker = relay_.worker, .session = session.id},
-                                         .keys = std::string(keys)});
-  } else if (!send_to_target(options.target, keys)) {
+                                         .keys = std::string(keys),
+                                         .target_id = options.redirect});
+  } else if (!send_to_target(options.redirect, options.target.session, keys)) {
     on_target_lost(session);
   }
 }
 
 /// Returns false if the target client is gone.
-bool InvalidationQueue::send_to_target(const session::ClientPlace& target, std::string_view keys) {
-  const Session* session = relay_.clients.find(target.session);
+bool InvalidationQueue::send_to_target(uint64_t client_id, base::SlabId target,
+                                       std::string_view keys) {
+  if (const auto moved = moved_targets_.find(client_id); moved != moved_targets_.end())
+    target = moved->second;
+  if (target == base::SlabId{}) return true;  // the target is in another process
+  const Session* session = relay_.clients.find(target);
   if (session == nullptr || session->dead || session->closing) return false;
   if (session->flavor == Flavor::kResp3) {
     bytes_.assign(kInvalidate).append(keys.empty() ? "_\r\n" : keys);
@@ -118,8 +123,20 @@ bool InvalidationQueue::send_to_target(const session::ClientPlace& target, std::
   } else {
     return true;  // the client would mistake the message for a reply
   }
-  relay_.output.push(target.session, bytes_);
+  relay_.output.push(target, bytes_);
   return true;
+}
+
+void InvalidationQueue::on_session_imported(Session& session, const session::MovedClient& client) {
+  if (!client.is_redirect_target) return;
+  session.own_subscriber().is_redirect_target = true;
+  moved_targets_[session.client_id] = session.id;
+  send_to_target(session.client_id, session.id, {});
+}
+
+void InvalidationQueue::on_session_exported(Session& session) {
+  if (session.subscriber != nullptr && session.subscriber->is_redirect_target)
+    moved_targets_[session.client_id] = {};
 }
 
 void InvalidationQueue::on_target_lost(Session& session) {
@@ -134,7 +151,7 @@ void InvalidationQueue::on_target_lost(Session& session) {
 
 void InvalidationQueue::on_remote(const relay::RemoteInvalidation& remote) {
   if (!remote.target_is_gone) {
-    if (send_to_target(remote.to, remote.keys)) return;
+    if (send_to_target(remote.target_id, remote.to.session, remote.keys)) return;
     relay_.turn.invalidations.push_back(
         {.to = remote.from, .from = remote.to, .keys = {}, .target_is_gone = true});
     return;

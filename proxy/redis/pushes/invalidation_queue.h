@@ -8,12 +8,15 @@
 //
 // The REDIRECT target may be a client of any worker (relay/shared/remote_invalidation.h). As with a
 // Redis server, the target may get an invalidation before the tracking client gets its reply.
+// In an upgrade, the two clients move one by one. While they are in different processes, no
+// invalidation is sent. The arrival of each invalidates all keys instead.
 //
 // NOLOOP reaches the servers only with BCAST. Otherwise a server would also hide the keys that it
 // evicts from a full tracking table during a command of that client, and never report them again.
 // This queue drops the invalidation of a key that the client's very last command has changed.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -52,15 +55,19 @@ class InvalidationQueue final : public Receiver {
   void on_remote(const relay::RemoteInvalidation& remote);
   /// Returns true if invalidations still wait. Sends the invalidations whose replies have left.
   bool after_event() override;
+  void on_session_imported(Session& session, const session::MovedClient& client) override;
+  void on_session_exported(Session& session) override;
 
  private:
   static bool may_leave(const Session& session, std::optional<uint32_t> behind);
   void send(Session& session, std::string_view keys);
-  bool send_to_target(const session::ClientPlace& target, std::string_view keys);
+  bool send_to_target(uint64_t client_id, base::SlabId target, std::string_view keys);
   void on_target_lost(Session& session);
 
   Core& relay_;
   std::vector<base::SlabId> waiting_;  // sessions with waiting invalidations
+  // The REDIRECT targets that an upgrade has moved, by client id; no session for those that left.
+  std::map<uint64_t, base::SlabId> moved_targets_;
   std::string bytes_;
 };
 

@@ -377,12 +377,38 @@ void Invalidations::on_keys_moved(uint32_t pool) {
       return source.resp2.link == nullptr && source.resp3.link == nullptr &&
              relay_.backends[source.backend].removed();
     });
-    queue_.add_all(session);
-    for (const cluster::BackendId node : relay_.pools[pool].plan->nodes) {
-      Source& source = source_of(session, relay_.backends[node]);
-      if (source.resp3.link == nullptr) mark_untracked(session, source);
-    }
+    start_over(session);
   });
+}
+
+void Invalidations::start_over(Session& session) {
+  queue_.add_all(session);
+  for (const cluster::BackendId node : relay_.pools[session.pool].plan->nodes) {
+    Source& source = source_of(session, relay_.backends[node]);
+    if (source.resp3.link == nullptr) mark_untracked(session, source);
+  }
+}
+
+void Invalidations::on_session_imported(Session& session, const session::MovedClient& client) {
+  if (!client.tracking) return;
+  const session::MovedClient::Tracking& moved = *client.tracking;
+  session.tracking = std::make_unique<Tracking>();
+  session.note_lent();
+  Tracking& tracking = *session.tracking;
+  tracking.options = {
+      .broadcasts = moved.broadcasts,
+      .opts_in = moved.opts_in,
+      .opts_out = moved.opts_out,
+      .skips_own = moved.skips_own,
+      .prefixes = moved.prefixes,
+      .redirect = moved.redirect,
+      .target = {.worker = session::worker_of_moved(moved.redirect, relay_.facts.workers)}};
+  tracking.version = 1;
+  tracking.is_on = true;
+  tracking.caching = moved.caching;
+  tracking.lost_target = moved.lost_target;
+  ++relay_.facts.pool_tracking[session.pool];
+  start_over(session);
 }
 
 // --- BCAST ---

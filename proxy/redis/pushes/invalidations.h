@@ -11,9 +11,9 @@
 //                     a RESP3 connection ◄───────── A   invalidations (by REDIRECT); they wait for
 //                                                       the RESP2 replies in flight
 //
-// All keys are invalidated when changes may have been missed: after a connection is lost, or after
-// keys move to other backends. With BCAST, a lost connection is reopened at once, and all keys are
-// invalidated again when it is ready.
+// All keys are invalidated when changes may have been missed: after a connection is lost, after
+// keys move to other backends, and after an upgrade. With BCAST, a lost connection is reopened at
+// once, and all keys are invalidated again when it is ready.
 //
 // In a quorum pool, only BCAST takes connections, and they carry no commands
 // (replica_broadcasts.h). The reads are tracked by redis/quorum/replica_tracking.h.
@@ -77,6 +77,7 @@ class Invalidations final : public QuestionReceiver {
   void on_time() override { revive(); }
   void on_session_end(Session& session) override { turn_off(session); }
   void on_keys_moved(uint32_t pool) override;
+  void on_session_imported(Session& session, const session::MovedClient& client) override;
 
  private:
   using Source = Tracking::Source;
@@ -102,6 +103,8 @@ class Invalidations final : public QuestionReceiver {
   void ask_to_track(Session& session, Source& source, Connection& connection);
   void on_tracked(Session& session, Source& source, Connection& connection);
   void undo(Session& session);
+  /// Invalidates all keys. With BCAST, also opens the connections that the session lacks.
+  void start_over(Session& session);
   void give_up(Session& session, const Connection& connection);
   void mark_untracked(const Session& session, Source& source);
 

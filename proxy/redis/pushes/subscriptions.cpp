@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "backends/redis/costly_commands.h"
+#include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
 
 namespace quorate::redis {
@@ -144,6 +145,27 @@ std::vector<std::string_view> Subscriptions::names(const Session& session, Topic
   }
   std::ranges::sort(names);
   return names;
+}
+
+std::string Subscriptions::commands_of(const Session& session) const {
+  constexpr std::string_view kNames[] = {"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"};
+  std::string commands;
+  for (const auto& [kind, name] : session.subscriber->sentinel_topics)
+    wire::append_command(commands, {kNames[index_of(kind)], name});
+  for (const TopicKind kind : {TopicKind::kChannel, TopicKind::kPattern, TopicKind::kShard}) {
+    std::vector<std::string_view> words;
+    size_t bytes = 0;
+    for (const std::string_view name : names(session, kind)) {
+      if (words.empty()) words.push_back(kNames[index_of(kind)]);
+      words.push_back(name);
+      bytes += subscription_bytes(name);
+      if (bytes < limits::kTopicNameBytes) continue;  // a larger command could exceed max_split
+      wire::append_command(commands, std::exchange(words, {}));
+      bytes = 0;
+    }
+    if (!words.empty()) wire::append_command(commands, words);
+  }
+  return commands;
 }
 
 void Subscriptions::forget(Session& session) {

@@ -44,6 +44,8 @@ class Subscriptions final : public Receiver {
   /// that topic.
   std::vector<std::string_view> names(const Session& session, TopicKind kind,
                                       size_t max = SIZE_MAX) const;
+  /// Returns commands that subscribe to the session's topics. REQUIRES: session.is_subscribed().
+  std::string commands_of(const Session& session) const;
   /// Removes all subscriptions of a session that has closed or sent RESET.
   void forget(Session& session);
 

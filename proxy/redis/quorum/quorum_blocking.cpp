@@ -1,5 +1,6 @@
 #include "proxy/redis/quorum/quorum_blocking.h"
 
+#include <algorithm>
 #include <memory>
 #include <set>
 #include <utility>
@@ -58,7 +59,6 @@ DispatchResult QuorumBlocking::block(const Command& command) {
       return replies_.refuse(session, *refusal);
     if (spec.id == RedisCommand::kXread && reads_from_now(pop)) {
       quorum_command_.assign_own({"XINFO", "STREAM", arguments[key.index]});  // for the last ID
-      if (blocked->words.empty()) blocked->words = {arguments.begin(), arguments.end()};
     } else if (quorum_command_.has_several_keys()) {
       blocked->move = std::exchange(quorum_command_, {});
       quorum_command_.assign_own({"LLEN", arguments[key.index]});
@@ -72,6 +72,7 @@ DispatchResult QuorumBlocking::block(const Command& command) {
         session, quorum_command_.assign(spec, arguments, pool).value_or("ERR syntax error"));
   }
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
+  blocked->words.assign(arguments.begin(), arguments.end());
   blocked->reads_streams = !is_waiting_pop(spec.id);
   rounds_.begin(session, std::move(blocked), *timeout, true);
   try_to_pop(session);
@@ -81,9 +82,7 @@ DispatchResult QuorumBlocking::block(const Command& command) {
 void QuorumBlocking::try_to_pop(Session& session) {
   BlockedCommand& blocked = *session.blocked;
   if (blocked.is_asked) return;
-  if (blocked.unblock == BlockedCommand::Unblock::kError) {
-    return rounds_.end_unblocked(session);
-  }
+  if (blocked.is_cut_short()) return rounds_.end_unblocked(session);
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout ||
       (blocked.rounds > 0 && relay_.turn.now() >= blocked.deadline)) {
     const auto command = static_cast<wire::RedisCommand>(session.last_command);
@@ -130,7 +129,11 @@ void QuorumBlocking::read_from(Session& session, std::optional<std::string_view>
   const std::vector<std::string_view> words(blocked.words.begin(), blocked.words.end());
   const std::string key(asked.key());
   auto read = for_key(RedisCommand::kXread, words, key);
-  read.back() = *id;
+  const auto is_its_id = [&read](std::string_view word) {
+    return word.data() == read.back().data();
+  };
+  const auto place = static_cast<size_t>(std::ranges::find_if(words, is_its_id) - words.begin());
+  read.back() = blocked.words[place] = *id;
   const auto refusal = asked.assign(wire::spec_of(RedisCommand::kXread), read,
                                     relay_.pools[session.pool].plan->name);
   ASSERT(!refusal);

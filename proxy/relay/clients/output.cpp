@@ -75,6 +75,7 @@ void Output::push(base::SlabId id, std::string_view message) {
   // A subscriber that is closed for a gap must get no message from behind that gap.
   if (session == nullptr || session->closing) return;
   session::Subscriber& subscriber = session->own_subscriber();
+  if (subscriber.is_muted) return;
   const bool after_another =
       subscriber.has_queued && session->slots.is_open(subscriber.queued_slot);
   subscriber.has_queued = after_another || session->slots.front_has_begun();

@@ -28,7 +28,7 @@ void Pauses::set_gate(Gate* gate) {
 
 Wait Pauses::wait_of(Session& session) const {
   if (gate_ != nullptr && gate_->holds(session)) return Wait::kTransfer;
-  if (session.at_sentinel_port) return Wait::kNone;
+  if (session.at_sentinel_port || session.is_expected) return Wait::kNone;
   const Pause* pause = find(session.listener_pool);
   return pause != nullptr && !pause->writes_only ? Wait::kPaused : Wait::kNone;
 }

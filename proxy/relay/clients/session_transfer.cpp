@@ -1,5 +1,6 @@
 #include "proxy/relay/clients/session_transfer.h"
 
+#include <algorithm>
 #include <chrono>
 
 namespace quorate::relay {
@@ -11,24 +12,39 @@ namespace {
 /// The interval between searches for idle clients. A client that sends a command is noticed at
 /// once.
 constexpr base::Duration kIdleSearch = std::chrono::milliseconds(20);
+/// The most blocked commands that one search takes back. Each needs a new connection to its server.
+constexpr size_t kInterruptsAtOnce = 32;
+/// The time in which a transaction can end by itself.
+constexpr base::Duration kTimeForWatch = std::chrono::seconds(1);
+constexpr base::Duration kAnnounceAgain = std::chrono::seconds(1);
 
-bool is_plain_client(const Session& session) {
-  if (session.io == nullptr || session.closing || session.input_ended || session.is_canary) {
-    return false;
-  }
-  if (session.listens() || session.has_steps() || session.is_renaming() ||
-      session.transaction != nullptr || session.large != nullptr) {
-    return false;
-  }
-  // SUBSCRIBE and UNSUBSCRIBE have an effect before their last dispatch.
-  if (const session::Subscriber* subscriber = session.subscriber.get()) {
-    if (!subscriber->wanted.empty() || !subscriber->unsubscribe_reply.empty()) return false;
-  }
+bool is_ending(const Session& session) {
+  return session.io == nullptr || session.closing || session.input_ended;
+}
+
+bool fits_message(const Session& session) {
   size_t bytes = session.carry.size() + session.backlog_bytes();
   if (const session::ClientDetails* details = session.details.get()) {
     bytes += details->name.size() + details->library_name.size() + details->library_version.size();
   }
-  return bytes <= MovedClient::kMaxBytes;
+  // Subscriber::topic_bytes counts each name twice.
+  return bytes <= MovedClient::kMaxBytes &&
+         (session.subscriber == nullptr ||
+          session.subscriber->topic_bytes <= 2 * MovedClient::kMaxSubscribeBytes);
+}
+
+/// Returns true if a command has had an effect, and must be dispatched again.
+bool is_inside_command(Core& core, const Session& session) {
+  if (const session::Subscriber* subscriber = session.subscriber.get()) {
+    if (!subscriber->wanted.empty() || subscriber->has_pinged ||
+        !subscriber->unsubscribe_reply.empty()) {
+      return true;
+    }
+  }
+  return session.has_topics_left() || session.dump != nullptr || session.is_renaming() ||
+         session.large != nullptr ||
+         (session.tracking != nullptr && session.tracking->change != nullptr) ||
+         core.dialects.of(session).keeps_reply(session);
 }
 
 bool is_between_commands(const Session& session) {
@@ -41,54 +57,14 @@ uint32_t whole_seconds_since(base::Instant then, base::Instant now) {
   return static_cast<uint32_t>(std::chrono::floor<std::chrono::seconds>(now - then).count());
 }
 
-}  // namespace
-
-bool SessionTransfer::holds(Session& session) {
-  if (!is_plain_client(session)) return false;
-  held_.emplace(session.client_id, session.id);
-  return true;
-}
-
-std::vector<Session*> SessionTransfer::ready(size_t max) {
-  std::vector<Session*> leaving;
-  std::erase_if(held_, [&](const auto& entry) {
-    Session* session = core_.clients.find(entry.second);
-    if (session == nullptr || session->wait != Wait::kTransfer) return true;
-    if (!is_plain_client(*session)) {
-      core_.clients.resume(*session);
-      return true;
-    }
-    if (!is_between_commands(*session)) {
-      core_.clients.decide_on_reading(*session);
-    } else if (leaving.size() < max) {
-      leaving.push_back(session);
-    }
-    return false;
-  });
-  if (idle_.empty() && next_search_ <= core_.turn.now()) find_idle();
-  for (; !idle_.empty() && leaving.size() < max; idle_.pop_back()) {
-    Session* session = core_.clients.find(idle_.back());
-    if (session == nullptr || session->wait == Wait::kTransfer) continue;
-    if (is_plain_client(*session) && is_between_commands(*session)) leaving.push_back(session);
-  }
-  core_.turn.wake_at(idle_.empty() ? next_search_ : core_.turn.now() + kIdleSearch);
-  return leaving;
-}
-
-void SessionTransfer::find_idle() {
-  next_search_ = core_.turn.now() + kIdleSearch;
-  core_.clients.for_each([this](const Session& session) {
-    if (is_plain_client(session) && is_between_commands(session)) idle_.push_back(session.id);
-  });
-}
-
-MovedClient SessionTransfer::export_session(Session& session) {
+/// Returns what the client has said with its commands about the connection.
+MovedClient settings_of(Core& core, const Session& session) {
   MovedClient client{
-      .pool = core_.pools[session.listener_pool].plan->name,
+      .pool = core.pools[session.listener_pool].plan->name,
       .listener = session.local_address(),
       .id = session.client_id,
-      .age_s = whole_seconds_since(session.created, core_.turn.now()),
-      .idle_s = whole_seconds_since(session.last_input, core_.turn.now()),
+      .age_s = whole_seconds_since(session.created, core.turn.now()),
+      .idle_s = whole_seconds_since(session.last_input, core.turn.now()),
       .flavor = session.flavor,
       .selection = session.database,
       .failed_logins = session.failed_logins,
@@ -109,24 +85,201 @@ MovedClient SessionTransfer::export_session(Session& session) {
     client.follows_redirects = details->follows_redirects;
     client.has_sentinel_login = details->has_sentinel_login;
   }
+  return client;
+}
+
+MovedClient::Tracking tracking_of(const session::Tracking& tracking) {
+  const session::TrackingOptions& options = tracking.options;
+  return {.broadcasts = options.broadcasts,
+          .opts_in = options.opts_in,
+          .opts_out = options.opts_out,
+          .skips_own = options.skips_own,
+          .caching = tracking.caching,
+          .lost_target = tracking.lost_target,
+          .redirect = options.redirect,
+          .prefixes = options.prefixes};
+}
+
+}  // namespace
+
+// --- the old process ---
+
+bool SessionTransfer::has_movable_state(const Session& session) const {
+  if (is_ending(session) || session.is_canary || session.is_expected || session.monitor != nullptr)
+    return false;
+  if (session.listens() && !takes_state_) return false;
+  // Only the server has the commands of an open MULTI.
+  if (session.transaction != nullptr &&
+      (!takes_state_ || session.transaction->open || core_.turn.now() < watches_end_)) {
+    return false;
+  }
+  return !announced_.contains(session.client_id) && !is_inside_command(core_, session) &&
+         fits_message(session);
+}
+
+bool SessionTransfer::is_movable(const Session& session) const {
+  return session.blocked == nullptr && has_movable_state(session);
+}
+
+bool SessionTransfer::is_ready(const Session& session) const {
+  if (!is_movable(session)) return false;
+  // A subscriber that reads slowly may always have unsent messages.
+  const bool only_sends = session.slots.in_flight() == 0 &&
+                          (session.wait == Wait::kNone || session.wait == Wait::kOutput ||
+                           session.wait == Wait::kTransfer);
+  return is_between_commands(session) || (session.is_subscribed() && only_sends);
+}
+
+bool SessionTransfer::holds(Session& session) {
+  if (const auto found = announced_.find(session.client_id); found != announced_.end())
+    return found->second.stage != Announced::Stage::kRefused;
+  if (!is_movable(session)) return false;
+  held_.emplace(session.client_id, session.id);
+  return true;
+}
+
+std::vector<Session*> SessionTransfer::ready(size_t max) {
+  watches_end_ = std::min(watches_end_, core_.turn.now() + kTimeForWatch);
+  std::vector<Session*> leaving;
+  for (auto entry = announced_.begin(); entry != announced_.end();) {
+    if (!advance(entry->first, entry->second)) {
+      entry = announced_.erase(entry);
+      continue;
+    }
+    const Announced& announced = (entry++)->second;
+    if (announced.stage != Announced::Stage::kMuted || leaving.size() >= max) continue;
+    Session* session = core_.clients.find(announced.session);
+    if (is_between_commands(*session)) leaving.push_back(session);
+  }
+  std::erase_if(held_, [&](const auto& entry) {
+    Session* session = core_.clients.find(entry.second);
+    if (session == nullptr || session->wait != Wait::kTransfer) return true;
+    if (!is_movable(*session)) {
+      core_.clients.resume(*session);
+      return true;
+    }
+    if (!is_ready(*session)) {
+      core_.clients.decide_on_reading(*session);
+    } else if (leaving.size() < max) {
+      leaving.push_back(session);
+    }
+    return false;
+  });
+  if (idle_.empty() && next_search_ <= core_.turn.now()) find_idle();
+  for (; !idle_.empty() && leaving.size() < max; idle_.pop_back()) {
+    Session* session = core_.clients.find(idle_.back());
+    if (session != nullptr && session->wait != Wait::kTransfer && is_ready(*session))
+      leaving.push_back(session);
+  }
+  core_.turn.wake_at(idle_.empty() ? next_search_ : core_.turn.now() + kIdleSearch);
+  return leaving;
+}
+
+void SessionTransfer::find_idle() {
+  next_search_ = core_.turn.now() + kIdleSearch;
+  size_t interrupts = 0;
+  core_.clients.for_each([&](Session& session) {
+    if (is_ready(session)) {
+      idle_.push_back(session.id);
+    } else if (session.wait == Wait::kBlocked && interrupts < kInterruptsAtOnce &&
+               has_movable_state(session) && core_.dialects.of(session).take_back(session)) {
+      ++interrupts;
+    }
+  });
+}
+
+bool SessionTransfer::advance(uint64_t client_id, Announced& announced) {
+  using enum Announced::Stage;
+  if (announced.stage == kRefused) return core_.turn.now() < announced.retry_at;
+  Session* session = core_.clients.find(announced.session);
+  if (session == nullptr || is_ending(*session)) {
+    withdrawn_.push_back(client_id);
+    if (session == nullptr || session->dead) return false;
+    if (announced.stage == kMuted) core_.output.close_subscriber(session->id);
+    if (session->wait == Wait::kTransfer) core_.clients.resume(*session);
+    return false;
+  }
+  if (announced.stage == kFlushing && session->wait != Wait::kQuestion) {
+    const Wait wait = core_.dialects.of(*session).await_messages(*session);
+    if (wait != Wait::kNone) {
+      core_.clients.count_blocked(*session, false);  // CLIENT PAUSE may have held a command
+      session->wait = wait;
+    } else if (fits_message(*session)) {
+      announced.stage = kMuted;
+      session->subscriber->is_muted = true;
+    } else {
+      withdrawn_.push_back(client_id);
+      keep(*session, announced);
+    }
+  }
+  if (announced.stage == kMuted && !fits_message(*session)) {
+    core_.output.close_subscriber(session->id);
+    withdrawn_.push_back(client_id);
+    return false;
+  }
+  core_.clients.decide_on_reading(*session);
+  return true;
+}
+
+void SessionTransfer::keep(Session& session, Announced& announced) {
+  announced.stage = Announced::Stage::kRefused;
+  announced.retry_at = core_.turn.now() + kAnnounceAgain;
+  if (session.wait == Wait::kTransfer) core_.clients.resume(session);
+}
+
+void SessionTransfer::on_answer(uint64_t client_id, bool is_subscribed) {
+  const auto found = announced_.find(client_id);
+  if (found == announced_.end() || found->second.stage != Announced::Stage::kAsked) return;
+  Session* session = core_.clients.find(found->second.session);
+  if (is_subscribed) {
+    found->second.stage = Announced::Stage::kFlushing;
+  } else if (session != nullptr) {
+    keep(*session, found->second);
+  }
+}
+
+MovedClient::Step SessionTransfer::step_of(const Session& session) const {
+  if (announced_.contains(session.client_id)) return MovedClient::Step::kAnnounced;
+  return session.is_subscribed() ? MovedClient::Step::kAnnouncement : MovedClient::Step::kOnly;
+}
+
+MovedClient SessionTransfer::export_session(Session& session) {
+  MovedClient client = settings_of(core_, session);
+  client.step = step_of(session);
+  if (client.step == MovedClient::Step::kAnnouncement) {
+    client.idle_s = 0;  // the session is no subscriber yet, so it could time out
+    client.unread = core_.dialects.of(session).subscribe_commands(session);
+    client.topics = topic_counts_of(session);
+    held_.erase(session.client_id);
+    announced_.emplace(session.client_id, Announced{.session = session.id});
+    return client;
+  }
+  announced_.erase(session.client_id);
+  client.watch_lost = session.transaction != nullptr;
+  client.is_redirect_target =
+      session.subscriber != nullptr && session.subscriber->is_redirect_target;
+  if (session.tracking != nullptr) client.tracking = tracking_of(*session.tracking);
   if (session.backlog != nullptr) {
     client.unread.resize(session.backlog->size());
     session.backlog->copy_out(0, client.unread.size(), client.unread.data());
   } else if (!session.carry.empty()) {
     client.unread.assign(session.carry.data(), session.carry.size());
   }
+  core_.receivers.notify(&Receiver::on_session_exported, session);
   core_.clients.kill(session);
   return client;
 }
+
+// --- the new process ---
 
 bool import_session(Core& core, Session& session, const MovedClient& client) {
   if (link::is_resp(client.flavor) != link::is_resp(session.flavor)) return false;
   const bool has_one_database =
       session.is_quorum() || core.pools.plan().names_databases(*core.pools[session.pool].plan);
   if (has_one_database && link::database_of(client.selection) != 0) return false;
-  core.receivers.notify(&Receiver::on_session_imported);
-  session.created -= std::chrono::seconds(client.age_s);
-  session.last_input -= std::chrono::seconds(client.idle_s);
+  session.is_expected = client.step == MovedClient::Step::kAnnouncement;
+  session.created = core.turn.now() - std::chrono::seconds(client.age_s);
+  session.last_input = core.turn.now() - std::chrono::seconds(client.idle_s);
   session.flavor = client.flavor;
   session.flavor_known = client.flavor_known;
   session.database = client.selection;
@@ -146,6 +299,8 @@ bool import_session(Core& core, Session& session, const MovedClient& client) {
                              .follows_redirects = client.follows_redirects,
                              .has_sentinel_login = client.has_sentinel_login};
   }
+  if (client.watch_lost) session.begin_transaction().watch_lost = true;
+  core.receivers.notify(&Receiver::on_session_imported, session, client);
   if (client.at_sentinel_port) {
     session.limit_to_sentinel();
     const auto& sentinel = core.pools[session.listener_pool].plan->sentinel;
@@ -154,6 +309,18 @@ bool import_session(Core& core, Session& session, const MovedClient& client) {
   if (!client.authenticated) return true;  // it has the rights of a new client
   session.authenticated = true;
   return core.dialects.of(session).renew_user(session);
+}
+
+bool has_run_all(const Session& session) {
+  return session.wait == Wait::kNone && !session.runnable && !session.has_steps() &&
+         session.large == nullptr && session.backlog == nullptr && session.carry.empty();
+}
+
+MovedClient::TopicCounts topic_counts_of(const Session& session) {
+  const session::Subscriber* subscriber = session.subscriber.get();
+  if (subscriber == nullptr) return {};
+  return {.of_pool = subscriber->count() + subscriber->count(session::TopicKind::kShard),
+          .of_sentinel = subscriber->sentinel_topics.size()};
 }
 
 }  // namespace quorate::relay

@@ -78,6 +78,7 @@ struct ProcessFacts {
   };
   Before before;
   std::atomic<uint64_t> next_client_id{1};
+  std::atomic<bool> awaits_clients{false};  ///< from the old process of an upgrade
   std::array<std::atomic<uint32_t>, limits::kPools> pool_clients{};   ///< connected now, by PoolId
   std::array<std::atomic<uint32_t>, limits::kPools> pool_blocked{};   ///< in a blocking command
   std::array<std::atomic<uint32_t>, limits::kPools> pool_tracking{};  ///< CLIENT TRACKING is on

@@ -65,6 +65,14 @@ class SentinelPort(UpgradeTest):
         self.assertEqual(client.ask(*ADDRESS), words(proxy.address()))
         self.assert_is_sentinel(client)
 
+    def test_a_subscriber_gets_the_events_of_the_process_after_an_upgrade(self):
+        proxy, client = self.start(top={"shutdown_delay": "60s"})
+        client.ask_all([("SUBSCRIBE", "+switch-master"), ("PSUBSCRIBE", "*")])
+        upgrade(self, proxy).old.wait(60)
+        proxy.signal(signal.SIGTERM)
+        self.assertEqual(client.read()[:3], [b"pmessage", b"*", b"+sdown"])
+        proxy.end()
+
     def test_its_clients_are_closed_when_a_reload_or_an_upgrade_removes_it(self):
         for apply in lambda proxy: proxy.reload(), lambda proxy: upgrade(self, proxy):
             proxy, client = self.start()

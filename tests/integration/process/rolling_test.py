@@ -114,7 +114,7 @@ class Upgrades(RollingTest):
         load.finish()
 
     @slow
-    def test_the_only_member_is_upgraded_while_its_old_process_serves_a_blocked_client(self):
+    def test_the_only_member_is_upgraded_while_its_old_process_serves_a_transaction(self):
         def pair():
             return [
                 [
@@ -136,14 +136,16 @@ class Upgrades(RollingTest):
         )
         load = CountingLoad(self, [member])
         with Resp(member.proxy.address()) as blocked, Resp(member.proxy.address()) as client:
-            blocked.ask("PING")
+            client.ask("PING")
+            busy = self.enterContext(Resp(member.proxy.address()))
+            busy.ask_all([("MULTI",), ("RPUSH", "jobs", "job")])
             blocked.send("BLPOP", "jobs", 0)
             wait_until(lambda: b"blpop" in client.ask("CLIENT", "LIST"), "the client to block")
             oldest = self.upgrade(member)
             load.goes_on()
             self.upgrade(member)  # the oldest process now subscribes beside a third one
             self.assertIsNone(oldest.poll())
-            self.assertEqual(client.ask("RPUSH", "jobs", "job"), 1)
+            self.assertEqual(busy.ask("EXEC"), [1])
             self.assertEqual(blocked.read(), [b"jobs", b"job"])
             self.assertEqual(oldest.wait(60 * TIME_FACTOR), 0)
             self.assertEqual(blocked.ask("LLEN", "jobs"), 0)

@@ -1,6 +1,7 @@
 """`quorate upgrade` at a proxy without a cluster: sockets and clients move to a new process, and a
 new program that does not start changes nothing."""
 
+import itertools
 import json
 import os
 import re
@@ -14,9 +15,12 @@ import urllib.error
 import urllib.request
 
 import harness
-from harness import HOST, QUORATE, connect, free_port, listens, run, slow, wait_until
+from harness import HOST, QUORATE, connect, free_port, listens, run, slow, tls_listener, wait_until
+from harness.certificates import Authority
+from harness.every_client import EveryClient
 from harness.neighbours import listener_of_a_proxy, neighbour_of
 from harness.resp import Error, Resp, encode
+from harness.threads import Threads
 from harness.upgrades import UpgradeTest, follow, try_upgrade, upgrade
 from process.upgrade_load import Load
 
@@ -187,45 +191,29 @@ class Clients(WithClients):
         self.assertTrue(all(client.read() == value for _ in range(60)))
         self.assertEqual((done.old.wait(60), pid_behind(client)), (0, proxy.pid))
 
-    def test_busy_clients_stay_and_follow_two_upgrades_when_they_are_plain(self):
+    def test_an_open_transaction_stays_and_follows_two_upgrades_after_its_end(self):
         proxy, _ = self.redis_pool(1)
-        address = proxy.address()
-        blocked = self.client(address)
-        blocked.send("BLPOP", "list", 0)
-        subscribed = self.client(address, ("SUBSCRIBE", "news"))
-        watching = self.client(address, ("WATCH", "k"))
-        tracking = self.client(address, ("HELLO", 3), ("CLIENT", "TRACKING", "ON"), ("GET", "k"))
-        plain = self.client(address)
-        wait_until(lambda: b"blocked_clients:1" in plain.ask("INFO", "clients"), "the client to block")
+        plain = self.client(proxy.address(), ("PING",))
+        busy = self.client(proxy.address(), ("MULTI",), ("INCR", "n"), ("CLIENT", "SETNAME", "busy"))
         first = upgrade(self, proxy)
-        self.assertIn("clients handed over: 1\nclients still with the old process, for at most 30s: 4\n", first.stdout)
+        self.assertIn("clients handed over: 1\nclients still with the old process, for at most 30s: 1\n", first.stdout)
         second = upgrade(self, proxy)
-        self.assertEqual(
-            plain.ask_all([("RPUSH", "list", "a"), ("PUBLISH", "news", "b"), ("SET", "k", "c")]), [1, 1, b"OK"]
-        )
-        self.assertEqual(blocked.read(), [b"list", b"a"])
-        self.assertEqual(subscribed.read(), [b"message", b"news", b"b"])
-        self.assertEqual(tracking.read(), [b"invalidate", [b"k"]])
-        self.assertEqual(watching.ask_all([("MULTI",), ("GET", "k"), ("EXEC",)]), [b"OK", b"QUEUED", None])
-        subscribed.ask("UNSUBSCRIBE")
-        tracking.ask("CLIENT", "TRACKING", "OFF")
+        # The proxy completes this reply itself, after the transaction has ended at the server.
+        self.assertEqual(busy.ask_all([("EXEC",), ("SUBSCRIBE", "news")]), [[1, b"OK"], [b"subscribe", b"news", 1]])
         self.assertEqual((first.old.wait(60), second.old.wait(60)), (0, 0))
-        self.assertEqual({pid_behind(one) for one in (blocked, subscribed, watching, tracking, plain)}, {proxy.pid})
+        self.assertEqual((plain.ask("PUBLISH", "news", "x"), busy.read()), (1, [b"message", b"news", b"x"]))
 
-    def test_at_drain_timeout_busy_clients_are_closed(self):
+    def test_at_drain_timeout_an_open_transaction_and_a_monitor_are_closed(self):
         proxy = self.quorate(
             {"p": {"backends": [self.redis().address], "users": "user default on nopass ~* &* +@all"}},
             top={"drain_timeout": "1s"},
         )
-        subscribed = self.client(proxy.address(), ("SUBSCRIBE", "news"))
-        plain, blocked = self.client(proxy.address()), self.client(proxy.address())
-        blocked.send("BLPOP", "list", 0)
-        wait_until(lambda: b"blocked_clients:1" in plain.ask("INFO", "clients"), "the client to block")
+        plain, busy = self.client(proxy.address()), self.client(proxy.address(), ("MULTI",), ("SET", "k", "v"))
         monitoring = self.client(proxy.address(), ("MONITOR",))
         self.upgrade_all(proxy)
         self.assertRaises(EOFError, lambda: [monitoring.read() for _ in range(1000)])
-        self.assertTrue(blocked.at_end() and subscribed.at_end())
-        self.assertEqual(pid_behind(plain), proxy.pid)
+        self.assertTrue(busy.at_end())
+        self.assertEqual((pid_behind(plain), plain.ask("GET", "k")), (proxy.pid, None))
 
     @slow
     def test_nine_hundred_idle_clients_move_although_max_clients_is_lower_now(self):
@@ -270,6 +258,109 @@ class Clients(WithClients):
             follow(self, proxy)  # so that the test ends the new process
         self.assertIn("Address already in use", done.stdout + done.stderr)
         self.assertEqual(self.client(address).ask("PING"), b"PONG")
+
+
+class State(WithClients):
+    """Clients that are subscribed, blocked, tracking or watching."""
+
+    def test_every_kind_of_client_goes_on_in_the_new_process(self):
+        authority = Authority(self.folder)
+        pool = {
+            "backends": [self.redis("--notify-keyspace-events", "KA").address for _ in range(2)],
+            "listen": [f"{HOST}:{free_port()}", tls_listener("site"), f"unix:{self.path('p.sock')}"],
+            "request_timeout": "30s",
+        }
+        proxy = self.quorate({"p": pool}, tls={"site": authority.issue().profile()})
+        addresses = list(zip(proxy.facts["pools"]["p"], (None, authority.client(), None)))
+        load = EveryClient(addresses, pause=0.005, timeout=30)
+        self.addCleanup(load.stop)
+        self.assertEqual(load.check(), [])
+        self.rewrite(proxy, "workers = 2", "workers = 3")
+        self.upgrade_all(proxy)
+        self.assertEqual(load.check(), [])
+        self.assertIn("clients_to_close=0", proxy.events("leaving")[0])
+
+    @slow
+    def test_subscribers_miss_nothing_of_a_flood_in_upgrades_that_overlap(self):
+        proxy, (server,) = self.redis_pool(1, request_timeout="30s")
+        subscribers = [self.client(proxy.address(), ("HELLO", 2 + one % 2), ("SUBSCRIBE", "c")) for one in range(4)]
+        publisher, enough = self.client(server.address), threading.Event()
+
+        def publish(_):
+            for first in itertools.count(1, 5):
+                publisher.ask_all([("PUBLISH", "c", number) for number in range(first, first + 5)])
+                if enough.is_set():
+                    return publisher.ask("PUBLISH", "c", "end %d" % (first + 4))
+
+        def receive(subscriber):
+            highest = 0
+            while not (text := subscriber.read()[2]).startswith(b"end"):
+                self.assertLessEqual(int(text), highest + 1)
+                highest = max(highest, int(text))
+            self.assertEqual(text, b"end %d" % highest)
+
+        with Threads(receive, subscribers), Threads(publish, [None], enough):
+            olds = [upgrade(self, proxy).old for _ in range(5)]
+            self.assertEqual([old.wait(60) for old in olds], [0] * 5)
+
+    def test_a_subscriber_with_many_topics_that_does_not_read_keeps_all(self):
+        proxy, _ = self.redis_pool(2, request_timeout="30s")
+        subscriber, other = self.client(proxy.address()), self.client(proxy.address())
+        subscriber.send("SUBSCRIBE", *range(3000))
+        self.assertEqual([subscriber.read()[2] for _ in range(3000)][-1], 3000)
+        other.ask_all([("PUBLISH", 7, b"x" * 60_000)] * 120)  # more than the sockets hold
+        subscriber.send("PING")
+        done = upgrade(self, proxy)
+        other.ask("PUBLISH", 2999, "last")
+        got = []
+        while [b"message", b"2999", b"last"] not in got or [b"pong", b""] not in got:
+            got.append(subscriber.read())
+        self.assertGreaterEqual(got.count([b"message", b"7", b"x" * 60_000]), 120)
+        self.assertEqual((done.old.wait(60), other.ask("PUBSUB", "NUMSUB", 0, 1500)), (0, [b"0", 1, b"1500", 1]))
+
+    def test_a_subscriber_that_leaves_on_its_way_is_forgotten(self):
+        proxy, _ = self.redis_pool(1, request_timeout="30s")
+        subscriber, other = self.client(proxy.address(), ("SUBSCRIBE", "c")), self.client(proxy.address())
+        other.ask_all([("PUBLISH", "c", b"x" * 60_000)] * 120)
+        done = upgrade(self, proxy)
+        wait_until(lambda: other.ask("PUBSUB", "NUMSUB", "c") == [b"c", 1], "the new process to subscribe")
+        subscriber.close()
+        self.assertEqual(done.old.wait(60), 0)
+        wait_until(lambda: b"connected_clients:1\r" in other.ask("INFO", "clients"), "the subscriber to be forgotten")
+
+    def test_a_subscriber_that_has_lost_its_channel_is_not_taken(self):
+        pool = {"backends": [self.redis().address], "users": USERS}
+        proxy = self.quorate({"p": pool}, top={"drain_timeout": "1s"})
+        subscriber = self.client(proxy.address(), ("AUTH", "app", "secret"), ("SUBSCRIBE", "news"))
+        self.rewrite(proxy, "~* &* +@all", "~* &other +@all")
+        self.upgrade_all(proxy)
+        self.assertTrue(subscriber.at_end())
+
+    def test_a_blocked_command_keeps_its_timeout_and_the_commands_behind_it(self):
+        proxy, _ = self.redis_pool(2)
+        other, clients = self.client(proxy.address()), [self.client(proxy.address()) for _ in range(3)]
+        keys = [f"k{number}" for number in range(20)]
+        commands = ("BLPOP", "none", 1.5), ("BLMPOP", 0, 20, *keys, "RIGHT", "COUNT", 2), ("WAIT", 1, 1500)
+        for client, command in zip(clients, commands):
+            client.send_raw(encode(*command) + encode("ECHO", "behind"))
+        self.upgrade_all(proxy)
+        other.ask("RPUSH", "k7", "a", "b", "c")
+        replies = [(client.read(), client.read()) for client in clients]
+        self.assertEqual(replies, [(one, b"behind") for one in (None, [b"k7", [b"c", b"b"]], 0)])
+
+    def test_a_tracking_client_keeps_its_options_and_learns_of_the_end_of_its_target(self):
+        proxy, _ = self.redis_pool(1)
+        target, other = self.client(proxy.address(), ("HELLO", 3)), self.client(proxy.address())
+        tracking = ("CLIENT", "TRACKING", "ON", "OPTIN", "NOLOOP", "REDIRECT", target.ask("CLIENT", "ID"))
+        client = self.client(proxy.address(), ("HELLO", 3), tracking, ("CLIENT", "CACHING", "YES"))
+        before = client.ask("CLIENT", "TRACKINGINFO")
+        self.upgrade_all(proxy)
+        self.assertEqual(client.ask_all([("CLIENT", "TRACKINGINFO"), ("GET", "k")]), [before, None])
+        self.assertEqual(target.read(), [b"invalidate", None])
+        target.close()
+        wait_until(lambda: b"connected_clients:2\r" in other.ask("INFO", "clients"), "the target to leave")
+        other.ask("SET", "k", "v")
+        self.assertEqual(client.read(), [b"tracking-redir-broken", tracking[-1]])
 
 
 class Settings(WithClients):
@@ -405,7 +496,9 @@ class Failures(WithClients):
         self.install_script(r"printf '\377\377\377\377\0' >&3; exec sleep 1000")
         self.assertIn("a frame is malformed", self.refused())
         self.install_script(r"printf '\16\0\0\0\0\1\7\0\10\0\1\0\0\0\1\0\0\0009' >&3; exec sleep 1000")
-        self.assertIn("release 9 reads the handover formats 7 to 8, but this process writes format 1", self.refused())
+        self.assertIn(
+            "release 9 reads the handover formats 7 to 8, but this process writes format 1 or 2", self.refused()
+        )
         self.install(QUORATE)
         self.upgrade_all(self.proxy)
 
@@ -512,7 +605,7 @@ class Failures(WithClients):
         self.assertFalse(os.path.exists(self.socket_file))
 
     def test_after_sigusr2_the_old_process_ends_with_the_new_one(self):
-        subscribed = self.client(self.proxy.address(), ("SUBSCRIBE", "news"))
+        busy = self.client(self.proxy.address(), ("MULTI",))
         self.proxy.signal(signal.SIGUSR2)
         wait_until(lambda: self.proxy.events("upgraded"), "the upgrade")
         old = follow(self, self.proxy)
@@ -520,7 +613,7 @@ class Failures(WithClients):
         wait_until(lambda: self.proxy.events("upgrade refused"), "the old process to refuse")
         self.assertEqual(pid_behind(self.client(self.proxy.address())), self.proxy.pid)
         self.assertEqual((self.proxy.end(), old.wait(60)), (0, 0))
-        self.assertTrue(subscribed.at_end() and self.proxy.events("lost the new process"))
+        self.assertTrue(busy.at_end() and self.proxy.events("lost the new process"))
 
 
 class Surroundings(WithClients):

@@ -55,6 +55,22 @@ TEST_CASE("a moved client keeps QUORATE RAW") {
   CHECK(std::get<session::MovedClient>(decode(encode(client)).value()) == client);
 }
 
+TEST_CASE("a moved client keeps each part of the state of format 2") {
+  session::MovedClient client = client_with_every_field();
+  SUBCASE("an announcement") {
+    client.step = session::MovedClient::Step::kAnnouncement;
+    client.topics = {.of_pool = 7, .of_sentinel = 8};
+    client.unread.resize(session::MovedClient::kMaxBytes + 1);
+  }
+  SUBCASE("WATCH") { client.watch_lost = true; }
+  SUBCASE("REDIRECT") { client.is_redirect_target = true; }
+  SUBCASE("tracking") {
+    client.tracking =
+        session::MovedClient::Tracking{true, false, true, false, true, false, 9, {"a"}};
+  }
+  CHECK(std::get<session::MovedClient>(decode(encode(client)).value()) == client);
+}
+
 TEST_CASE("a handover message beyond its bounds is refused") {
   session::MovedClient client = client_with_every_field();
   SUBCASE("an unknown mode") { client.selection = 1U << 30; }
