@@ -263,6 +263,7 @@ class Clients(WithClients):
 class State(WithClients):
     """Clients that are subscribed, blocked, tracking or watching."""
 
+    @slow
     def test_every_kind_of_client_goes_on_in_the_new_process(self):
         authority = Authority(self.folder)
         pool = {
