@@ -4,10 +4,18 @@
 #include "backends/redis/info.h"
 #include "backends/redis/quorum/acceptor.h"
 #include "backends/redis/server_release.h"
+#include "backends/wire/resp_tree.h"
 #include "backends/wire/resp_write.h"
+#include "consensus/base/error.h"
 #include "consensus/base/format.h"
 
 namespace quorate::redis {
+
+namespace {
+
+bool is_too_old_for_replicas(uint32_t release) { return release != 0 && release < 700; }
+
+}  // namespace
 
 bool has_begun_log_rewrite(const Info& info) {
   // CONFIG RESETSTAT clears aof_rewrites, but not this field.
@@ -45,6 +53,8 @@ Identity read_identity(std::string_view info) {
 }
 
 std::optional<std::string> refusal_for(const Identity& identity) {
+  if (is_too_old_for_replicas(identity.release))
+    return base::text_of(base::ErrorKind::kNeedsNewerRedis);
   if (identity.run_id.empty()) return "does not report its run_id: INFO must be allowed";
   if (identity.loading) return "is still loading its data";
   if (identity.role != "master") {
@@ -76,6 +86,12 @@ link::Greeting replica_greeting(const link::Credentials& credentials, size_t scr
 link::GreetingVerdict judge_replica_greeting(uint32_t left, std::string_view reply, Identity& who,
                                              size_t scripts) {
   link::GreetingVerdict verdict = judge_greeting_reply(link::Flavor::kResp3, reply);
+  // An older server refuses this INFO, so the reply to HELLO decides. Redis 5 has no HELLO. Only
+  // releases before 7.0 quote an unknown command in this way.
+  if (is_too_old_for_replicas(release_in(verdict.server_version)) ||
+      wire::is_error(reply, "ERR unknown command `")) {
+    verdict.refusal = base::text_of(base::ErrorKind::kNeedsNewerRedis);
+  }
   if (!verdict.refusal.empty()) return verdict;
   if (left == scripts + 1) {
     who = read_identity(reply);

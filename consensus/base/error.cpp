@@ -77,6 +77,7 @@ constexpr auto kWordsOfKinds = [] {
       {kNeedsReplicas,
        "refuses writes because of min-replicas-to-write: remove that line, as this pool gives the "
        "server no Redis replicas"},
+      {kNeedsNewerRedis, "is too old: a quorum or byzantine pool needs Redis 7.0 or later"},
 
       {kLeftToApply, "{}  (not applied: run quorate apply)"},
       {kNeedsNewProcess, "{}  (not applied: needs quorate upgrade, or a restart: {})"},

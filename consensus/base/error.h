@@ -70,6 +70,7 @@ enum class ErrorKind : uint8_t {
   kIsWaitedFor,
   kUnrepaired,
   kNeedsReplicas,
+  kNeedsNewerRedis,
 
   // The lines of a reload.
   kLeftToApply,

@@ -272,6 +272,13 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.advice = "look for a long command at the server; after busy_timeout it counts as dead";
     return;
   }
+  if (has([](const Cause& one) {
+        return base::tells_of(one.backend->refusal, base::ErrorKind::kNeedsNewerRedis);
+      })) {
+    incident.advice = "start each such server with Redis 7.0 or later; to see the releases";
+    incident.command = "quorate check --online " + situation.config_file;
+    return;
+  }
   const cluster::Pool* agreed = situation.map.find_pool(pool.name);
   if (agreed != nullptr && !cluster::foreign_servers(situation.map, agreed->serial).empty()) {
     incident.advice = "first deal with each server that has other data; to see how";

@@ -6,6 +6,7 @@
 
 #include "backends/memcached/own_requests.h"
 #include "consensus/base/assert.h"
+#include "consensus/base/error.h"
 #include "proxy/config/login.h"
 #include "proxy/control/plan/cluster_nodes.h"
 #include "proxy/control/plan/server_plan.h"
@@ -257,6 +258,14 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     if (pool.replays_deletes()) place_homes(pool, view, ids);
   }
   if (!agreed.spec.is_quorum()) return;
+  bool has_admitted = false;
+  for (const cluster::Backend* one : map.backends_in(agreed.serial)) {
+    if (one->state == cluster::BackendState::kRemoved) continue;
+    if (one->incarnation) has_admitted = true;
+    if (base::tells_of(one->join_refusal.text, base::ErrorKind::kNeedsNewerRedis))
+      pool.has_old_servers = true;
+  }
+  pool.needs_newer_servers = pool.has_old_servers && !has_admitted;
   auto table = cluster::ReplicaTable::build(map, agreed);
   auto& last = replicas_[pool.id];
   if (last == nullptr || !last->says_the_same_as(*table)) last = std::move(table);

@@ -6,6 +6,7 @@
 
 #include "backends/redis/identity.h"
 #include "backends/redis/quorum/acceptor.h"
+#include "consensus/base/error.h"
 #include "consensus/base/pacing.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/changes/adoption.h"
@@ -478,7 +479,11 @@ void ReplicaAdmission::on_outcome(cluster::BackendSerial backend, bool is_applie
 
 failover::ServerReport ReplicaAdmission::report_of(cluster::BackendSerial backend) const {
   const auto found = seen_.find(backend);
-  if (found == seen_.end() || !found->second.foreign.origin || found->second.has_failed) return {};
+  if (found == seen_.end() || found->second.has_failed) return {};
+  // Every proxy tells its clients of a server that is too old.
+  if (base::tells_of(found->second.refusal, base::ErrorKind::kNeedsNewerRedis))
+    return {.join_refusal = found->second.refusal};
+  if (!found->second.foreign.origin) return {};
   return {.join_refusal = found->second.refusal, .foreign = found->second.foreign};
 }
 

@@ -26,6 +26,11 @@ inline constexpr std::string_view kNoMemoryForReply =
 inline constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
 inline constexpr std::string_view kRepliesDoNotFit =
     "ERR the backends' replies do not fit together";
+inline constexpr std::string_view kCursorTooLong =
+    "ERR the backends' replies to SCAN have cursors that are too long for this pool: use KEYS, or "
+    "scan each server directly";
+inline constexpr std::string_view kServersTooOld =
+    "backend servers are too old: this pool needs Redis 7.0 or later";
 inline constexpr std::string_view kSyntaxError = "ERR syntax error";
 
 /// Returns the error for a command that the user may not run, without the leading "-".

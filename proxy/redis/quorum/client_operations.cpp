@@ -159,6 +159,9 @@ void ClientOperations::finish(base::SlabId id, quorum::End end, std::string_view
   if (operation == nullptr) return;
   // The error of a command that has run is its result. A script can give it any text.
   const bool has_run = end == quorum::End::kSucceeded;
+  std::string explained;
+  if (!has_run) [[unlikely]]
+    reply = pools_.explain(operation->pool, reply, explained);
   std::optional<std::string> last_reply;
   if (operation->latched != nullptr) {
     last_reply = operation->latched->on_reply(reply);

@@ -117,6 +117,8 @@ void KeyListings::advance(RunningListing& listing) {
     if (!listing.resp3) wire::append_as_resp2(resp3, wire::ReplyShape{}, reply);
     if (listing.resp3) reply = std::move(resp3);
   }
+  if (std::string buffer; reply.starts_with('-'))
+    reply = std::string(pools_.explain(listing.pool, reply, buffer));
   if (listing.flushes && reply.starts_with('-')) on_flush_failed(listing, reply);
   if (listing.join) {
     relay_.joins.answer_fragment(*listing.join, listing.slot, reply);

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "backends/redis/identity.h"
+#include "proxy/redis/common/errors.h"
 #include "proxy/redis/quorum/quorum_links.h"
 
 namespace quorate::redis {
@@ -81,6 +82,14 @@ std::string QuorumPools::absence_error(cluster::PoolId id) const {
     return "-CLUSTERDOWN this proxy has not heard of the pool's slots yet\r\n";
   return "-ERR this proxy does not have the mac_key of " +
          cluster::describe_pool(plan.name, plan.consistency) + "\r\n";
+}
+
+std::string_view QuorumPools::explain(cluster::PoolId id, std::string_view error,
+                                      std::string& buffer) const {
+  const bool lacks_servers = error.starts_with("-CLUSTERDOWN ") || error.starts_with("-TRYAGAIN ");
+  if (!lacks_servers || !relay_.pools[id].plan->has_old_servers) return error;
+  buffer.assign(error.substr(0, error.find('\r'))).append("; ").append(kServersTooOld);
+  return buffer.append("\r\n");
 }
 
 void QuorumPools::give_up_ended_sessions(QuorumPool& pool) {

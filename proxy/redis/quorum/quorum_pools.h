@@ -63,6 +63,8 @@ class QuorumPools {
   }
   /// Returns the error reply for a quorum pool that find() does not find.
   std::string absence_error(cluster::PoolId id) const;
+  /// Returns `error`, with a likely cause if the plan knows one. The result may lie in `buffer`.
+  std::string_view explain(cluster::PoolId id, std::string_view error, std::string& buffer) const;
   /// REQUIRES: find() finds the pool.
   QuorumPool& operator[](cluster::PoolId id) const { return *pools_[id]; }
   template <class Visit>

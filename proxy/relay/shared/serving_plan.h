@@ -168,7 +168,9 @@ struct PoolPlan {
   cluster::Consistency consistency{};
   uint32_t replicas_per_key = 1;
   uint32_t least_replicas = 0;  ///< of any slot; below `replicas_per_key` while that number grows
-  bool syncs_every_write = false;  ///< each server has `appendfsync always`, by the map
+  bool syncs_every_write = false;    ///< each server has `appendfsync always`, by the map
+  bool has_old_servers = false;      ///< some are too old for a quorum pool, by the map
+  bool needs_newer_servers = false;  ///< likewise, and no server is admitted
   /// The replicas and the owner of each slot. Null unless this is a quorum pool in the map.
   std::shared_ptr<const cluster::ReplicaTable> replica_table;
   std::optional<codec::Key> mac_key;  ///< only the right one, and only in a byzantine pool

@@ -162,6 +162,11 @@ def newer_redis(release):
     return _from_conda_forge(f"redis-{release}", "bin", "redis-server")
 
 
+def older_redis():
+    """Returns the path of the server of Redis 6.2."""
+    return _from_conda_forge("redis-6.2", "bin", "redis-server")
+
+
 def valkey():
     """Returns the path of the server of Valkey 9.1."""
     return _from_conda_forge("valkey-9.1", "bin", "valkey-server")

@@ -2,7 +2,8 @@
 key, the resync stays incomplete, and every proxy reports the key and the reason."""
 
 import harness
-from harness import newer_redis, slow, wait_until
+from harness import QUORATE, newer_redis, older_redis, run, slow, wait_until
+from harness.quorum import MAC_KEY
 from harness.resp import Error, Resp
 from quorum.moves import MovesTest
 from quorum.stored_values import KEYS, WRITES, values_at
@@ -133,6 +134,50 @@ class FailedCopies(VersionsTest):
         self.wait_until_settled(members)
         with Resp(members[0].proxy.address()) as client:
             self.assertEqual({client.ask("STRLEN", f"key {i}") for i in range(200)}, {50_000})
+
+
+@slow
+class TooOld(VersionsTest):
+    NEEDS = "needs Redis 7.0 or later"
+
+    def test_a_pool_on_redis_6_says_what_it_needs_and_serves_after_an_upgrade(self):
+        servers = [self.redis(program=older_redis()) for _ in range(4)]
+        pool = {"backends": [one.address for one in servers], "consistency": "quorum"}
+        for keys in {}, {"consistency": "byzantine", "mac_key": MAC_KEY}:
+            done = run(QUORATE, "init", *pool["backends"], "--dry-run", "--consistency", (pool | keys)["consistency"])
+            self.assertIn(self.NEEDS, done.stderr)
+        (a,) = self.founders("a", pool, None)
+        done = run(QUORATE, "check", "--online", a.proxy.config)
+        self.assertEqual((done.returncode, done.stdout.count(self.NEEDS)), (1, 4))
+        for member in a, self.join("x", [a], pool, role="observer"):
+            wait_until(lambda one=member: self.NEEDS in one.cli("status").stdout, "the status")
+            self.assertNotIn("wait", member.cli("status").stdout.split("\n\n")[0])
+            with Resp(member.proxy.address()) as client:
+                wait_until(lambda: self.NEEDS.encode() in client.ask("DBSIZE"), "the clients to be told")
+                for line in "SET k v", "MGET a b", "SCAN 0", "BLPOP k 0", "PUBLISH c m", "SUBSCRIBE c":
+                    self.assertIn(self.NEEDS.encode(), client.ask(*line.split()), line)
+                self.assertEqual(client.ask("PING"), b"PONG")
+                self.assertIn(b"EXECABORT", client.ask_all([["MULTI"], ["SET", "k", "v"], ["EXEC"]])[2])
+        for server in servers:
+            server.kill()
+            self.redis(address=server.address)
+        wait_until(lambda: self.serves(a), "the pool to serve", 40)
+        done = a.cli("backend", "add", self.redis(program=older_redis()).address, "--dry-run")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn(self.NEEDS, done.stderr)
+
+    def test_a_byzantine_pool_with_two_old_servers_tells_its_clients(self):
+        servers = [self.redis(program=one) for one in ("redis-server", older_redis()) * 2]
+        pool = {"backends": [one.address for one in servers], "consistency": "byzantine", "mac_key": MAC_KEY}
+        (a,) = self.founders("a", pool | {"request_timeout": "300ms", "busy_timeout": "300ms"}, None)
+
+        def is_told(*words):
+            with Resp(a.proxy.address()) as client:
+                return self.NEEDS.encode() in client.ask(*words)
+
+        wait_until(lambda: self.NEEDS in a.cli("status").stdout, "the status")
+        wait_until(lambda: is_told("SET", "k", "v"), "the error of a write")
+        wait_until(lambda: is_told("DBSIZE"), "the error of a listing")
 
 
 if __name__ == "__main__":

@@ -75,7 +75,8 @@ void AdmissionDriver::take_greeting(Exchange& exchange, uint32_t replies_left,
     // The result names the server, if known, even though the server cannot be used. A missing
     // command does not pass by itself either.
     const bool known = !exchange.result.who.run_id.empty() || wire::is_error(reply, "NOPERM") ||
-                       wire::is_error(reply, "ERR unknown");
+                       wire::is_error(reply, "ERR unknown") ||
+                       base::tells_of(verdict.refusal, base::ErrorKind::kNeedsNewerRedis);
     if (known) exchange.result.refusal = verdict.refusal;
     return end(exchange, known ? std::string() : verdict.refusal);
   }

@@ -55,6 +55,17 @@ TEST_CASE("a server that evicts, follows, loads or hides may hold no replicas") 
   CHECK_FALSE(!refusal_for(read_identity("-NOPERM no\r\n")));
 }
 
+TEST_CASE("a server before Redis 7.0 is told so, by INFO or by HELLO") {
+  const auto is_too_old = [](std::string_view hello) {
+    Identity who;
+    return judge_replica_greeting(3, hello, who, 1).refusal.ends_with("Redis 7.0 or later");
+  };
+  CHECK(is_too_old("%1\r\n$7\r\nversion\r\n$5\r\n6.2.6\r\n"));
+  CHECK(is_too_old("-ERR unknown command `HELLO`, with args beginning with: `3`\r\n"));
+  CHECK_FALSE(is_too_old("%1\r\n$7\r\nversion\r\n$5\r\n7.0.0\r\n"));
+  CHECK(refusal_for(read_identity(with("7.0.15", "6.2.6"))).value_or("").starts_with("is too old"));
+}
+
 TEST_CASE("a server that has turned its log on after its start has not loaded it") {
   const auto has_log = [](const std::string& fields) {
     return read_identity(with("async_loading:0", fields)).has_log;
