@@ -7,6 +7,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/ring/hash.h"
+#include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/hidden_keys.h"
 
 namespace quorate::redis {
@@ -69,8 +70,7 @@ uint64_t tagged_cursor(const Core& relay, const PoolPlan& pool, const Join& join
   const size_t node = join.opcode;
   // A new primary may have answered to the cursor of the former one. The old tag then restarts.
   const bool is_stale = node >= pool.nodes.size() || tag_of(relay, pool, node) != join.opaque;
-  if (place != 0 || is_stale)
-    return cursor_of(node, join.opaque * kShardPlaces + place % kShardPlaces);
+  if (place != 0 || is_stale) return cursor_of(node, join.opaque * kShardPlaces + place);
   const size_t next = node_from(pool, node + 1);
   return next == pool.nodes.size() ? 0 : cursor_of(next, tag_of(relay, pool, next) * kShardPlaces);
 }
@@ -93,6 +93,8 @@ DispatchResult Scans::send(const Command& command) {
   if (!cursor) return replies_.refuse(session, "ERR invalid cursor");
   const uint64_t number = *cursor < kPlaces ? 0 : *cursor / kPlaces - 1;
   const auto node = may_be_replaced ? plan.nodes.front() : backend_from(plan, number);
+  // Such a cursor is a server's own, from a time when the pool had one backend.
+  if (!node && *cursor >> 53 != 0) return replies_.refuse(session, "ERR invalid cursor");
   if (!node) return replies_.send(session, "*2\r\n$1\r\n0\r\n*0\r\n");
   link::Backend& backend = relay_.backends[*node];
   // If the cursor's backend was skipped, the next backend starts at position 0.
@@ -149,12 +151,14 @@ void Scans::render(const Join& join, std::string& out) {
   const size_t end = reply.find("\r\n", begin);
   if (end == std::string_view::npos) return;
   const auto place = base::parse_integer<uint64_t>(reply.substr(begin, end - begin));
-  if (!place || (*place >= kPlaces && join.opcode != kKeepsCursor)) return;
+  const bool keeps_cursor = join.opcode == kKeepsCursor;
+  if (!place || (!keeps_cursor && *place >= (join.opaque != 0 ? kShardPlaces : kPlaces)))
+    return wire::append_error(out, kCursorTooLong);
 
   uint64_t cursor = 0;
   const cluster::BackendId node = fragment.backend;
   const PoolPlan& plan = *relay_.pools[relay_.backends[node].pool()].plan;
-  if (join.opcode == kKeepsCursor && plan.migration.fence == 0) {
+  if (keeps_cursor && plan.migration.fence == 0) {
     cursor = *place;
   } else if (join.opaque != 0) {
     cursor = tagged_cursor(relay_, plan, join, *place);

@@ -16,6 +16,9 @@
 // In a pool with shards, the number is the shard's place, and the top ten of the 43 bits are a tag
 // of its name and its primary's primary term. A cursor with another tag restarts the SCAN.
 // From the first pause of a migration on, every pool has such tags, and each pause changes them.
+//
+// A backend's cursor that does not fit, such as one of Kvrocks, causes an error.
+// warning_of_cursors() (proxy/control/fleet/server_differences.h) predicts that.
 #pragma once
 
 #include <string>

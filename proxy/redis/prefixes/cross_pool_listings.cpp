@@ -161,6 +161,9 @@ DispatchResult CrossPoolListings::scan(const Command& command, std::vector<Sourc
   const bool restarts = has_migrated && !is_long && std::ranges::none_of(sources, is_named);
   if (!restarts)
     std::erase_if(sources, [number](const Source& source) { return source.number < number; });
+  // Such a cursor is a server's own, from a time without prefix rules.
+  if (sources.empty() && !is_long && *cursor >= kPoolCursors)
+    return replies_.refuse(session, "ERR invalid cursor");
   if (sources.empty()) return replies_.send(session, "*2\r\n$1\r\n0\r\n*0\r\n");
   uint64_t end_cursor = sources.size() > 1 ? start_of_source(sources[1].number) : 0;
   if (end_cursor != 0 && has_migrated) end_cursor += tag_of(sources[1]) * kBackendCursors;
@@ -233,8 +236,9 @@ void CrossPoolListings::render(const Core& relay, const Session& session, const 
     wire::RespCursor reply(fragment.reply);
     if (scans)
       cursor = take_cursor(reply, join, tag_of_server(relay, session, backend), pool.is_quorum());
-    if (!cursor || !take_held_keys(reply, *relay.pools[session.listener_pool].plan, pool,
-                                   fragment.backend, keys)) {
+    if (!cursor) return wire::append_error(out, kCursorTooLong);
+    if (!take_held_keys(reply, *relay.pools[session.listener_pool].plan, pool, fragment.backend,
+                        keys)) {
       return wire::append_error(out, kRepliesDoNotFit);
     }
   }
