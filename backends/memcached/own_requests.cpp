@@ -113,9 +113,10 @@ void append_get(std::string& out, CommandSet command_set, std::string_view key) 
   out.append("get ").append(key).append("\r\n");
 }
 
-void append_stats(std::string& out, CommandSet command_set) {
-  if (command_set == CommandSet::kBinary) return append_packet(out, wire::BinaryOpcode::kStat);
-  out.append("stats\r\n");
+void append_stats(std::string& out, CommandSet command_set, std::string_view group) {
+  if (command_set == CommandSet::kBinary)
+    return append_packet(out, wire::BinaryOpcode::kStat, {}, group);
+  out.append(group.empty() ? "stats" : "stats ").append(group).append("\r\n");
 }
 
 bool is_done(std::string_view reply) {
@@ -138,7 +139,7 @@ std::optional<std::string_view> value_in(std::string_view reply) {
   return take_until(reply, "\r\n");
 }
 
-std::optional<uint64_t> stat_in(std::string_view reply, std::string_view name) {
+std::optional<std::string_view> stat_text_in(std::string_view reply, std::string_view name) {
   while (!reply.empty()) {
     std::optional<Packet> stat = take_packet(reply);
     if (!stat) {
@@ -147,9 +148,13 @@ std::optional<uint64_t> stat_in(std::string_view reply, std::string_view name) {
       const std::string_view key = take_until(line, " ");
       stat = Packet{.key = key, .value = line};
     }
-    if (stat->key == name) return base::parse_integer<uint64_t>(stat->value);
+    if (stat->key == name) return stat->value;
   }
   return std::nullopt;
+}
+
+std::optional<uint64_t> stat_in(std::string_view reply, std::string_view name) {
+  return base::parse_integer<uint64_t>(stat_text_in(reply, name).value_or(""));
 }
 
 std::string process_in(std::string_view reply) {

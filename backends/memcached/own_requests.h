@@ -51,7 +51,8 @@ void append_flush(std::string& out, CommandSet command_set, int64_t delay);
 void append_set(std::string& out, CommandSet command_set, std::string_view key,
                 std::string_view value, uint32_t seconds);
 void append_get(std::string& out, CommandSet command_set, std::string_view key);
-void append_stats(std::string& out, CommandSet command_set);
+/// `group` is empty, or a word such as "settings".
+void append_stats(std::string& out, CommandSet command_set, std::string_view group = {});
 
 /// Returns true if a delete, flush or set has had its effect. A delete may have found nothing.
 bool is_done(std::string_view reply);
@@ -59,7 +60,8 @@ bool is_done(std::string_view reply);
 std::optional<std::string_view> value_in(std::string_view reply);
 /// Returns "pid@start time" from the reply to append_stats(), or "" if the reply lacks these.
 std::string process_in(std::string_view reply);
-/// Returns the number with that name in the reply to append_stats().
+/// These two return the value with that name in the reply to append_stats().
+std::optional<std::string_view> stat_text_in(std::string_view reply, std::string_view name);
 std::optional<uint64_t> stat_in(std::string_view reply, std::string_view name);
 
 // --- meta commands ---

@@ -12,8 +12,8 @@
 namespace quorate::wire {
 
 inline constexpr auto kHiddenSpellings = std::to_array<std::string_view>(
-    {"cLIENT", "dISCARD", "eXEC", "eXISTS", "gETRANGE", "iNFO", "lLEN", "mULTI", "Ping", "pUBLISH",
-     "pUBSUB", "sCAN", "sET", "wATCH", "xINFO", "zCARD"});
+    {"cLIENT", "cOMMAND", "dISCARD", "eXEC", "eXISTS", "gETRANGE", "iNFO", "lLEN", "mULTI", "Ping",
+     "pUBLISH", "pUBSUB", "sCAN", "sET", "wATCH", "xINFO", "zCARD"});
 /// These spellings hide nothing. MONITOR hides such a command if its first argument is reserved.
 inline constexpr auto kOtherSpellings =
     std::to_array<std::string_view>({"dEL", "eVAL", "pTTL", "zSCORE"});

@@ -338,6 +338,8 @@ struct PoolReply {
   std::vector<std::string> notes{};  ///< about settings that protect less than they seem to
   std::optional<ShardingReply> sharding{};
   std::vector<RefusalReply> refusals{};
+  std::vector<std::string> server_differences{};  ///< those that clients can notice
+  std::string not_compared{};                     ///< the settings that servers do not tell
 
   JSON_FIELDS(name, protocol, epoch, omit_empty(ring_changes), healthy, omit_empty(listen),
               omit_empty(listen_tls), clients, timeouts, omit_empty(reads), omit_empty(discovery),
@@ -346,7 +348,8 @@ struct PoolReply {
               omit_empty(none_waits_for), omit_empty(failovers), only_if(!shards.empty(), warnings),
               omit_empty(migration), omit_empty(last_migration), omit_empty(save),
               omit_empty(power_failure), omit_empty(notes), omit_empty(sharding),
-              omit_empty(refusals), backends)
+              omit_empty(refusals), omit_empty(server_differences), omit_empty(not_compared),
+              backends)
 };
 
 /// The members are those of member::MemberStatus, and of the map.

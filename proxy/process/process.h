@@ -145,7 +145,7 @@ class Process {
   WorkerDriver worker_driver_;
   MemoryMonitor memory_monitor_;
   control::StatsCollector stats_;
-  control::FleetMonitor fleet_{&loop_, buffer_, facts_, topology_, stats_};
+  control::FleetMonitor fleet_{&loop_, buffer_, settings_, facts_, topology_, stats_};
   control::WorkloadMonitor workload_{{settings_, facts_, topology_, workers_, queries_, fleet_},
                                      &loop_,
                                      [this] { return owns_data_dir(); }};

@@ -275,6 +275,26 @@ void note_power_failure(const config::PoolSettings& pool, const std::vector<Back
       << "\n";
 }
 
+/// Compares the servers that answer; the table tells of the others.
+void warn_of_differences(const config::Settings& settings, const config::PoolSettings& pool,
+                         const std::vector<BackendCheck>& checks, const CheckOptions& options,
+                         std::ostream& err) {
+  std::vector<config::BackendSettings> servers;
+  for (const BackendCheck& check : checks) {
+    if (check.pool != &pool || check.found.version.empty()) continue;
+    if (pool.discovery == config::Discovery::kNone) {
+      servers.push_back(check.backend);
+    } else if (servers.empty()) {
+      servers = control::discovered_backends(pool, check.found.servers);
+    }
+  }
+  const auto configs = control::inspect_configs(pool, servers, pool.limits.connect_timeout);
+  for (const std::string& line : control::judge_servers(configs, settings, pool, false).warnings) {
+    err << options.file << ": warning: pool " << pool.name << ": " << config::printable(line)
+        << "\n";
+  }
+}
+
 int check_online(const config::Settings& settings, const CheckOptions& options, std::ostream& out,
                  std::ostream& err) {
   std::vector<BackendCheck> checks = checks_of(settings);
@@ -306,6 +326,8 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
     table.add(std::move(row));
   }
   table.write(options.table ? OutputForm::kTable : OutputForm::kLines, out);
+  for (const config::PoolSettings& pool : settings.pools)
+    warn_of_differences(settings, pool, checks, options, err);
   if (!std::ranges::all_of(checks, &Inspection::ok, &BackendCheck::found)) return kExitFailed;
   for (const auto& [pool, found] : control::check_first_starts(settings, {}, false)) {
     if (found.text.empty()) continue;

@@ -118,6 +118,16 @@ void write_warnings(const std::vector<std::string>& lines, std::ostream& err) {
   for (const std::string& line : lines) err << "warning: " << line << "\n";
 }
 
+void write_server_differences(const admin::StatusReply& status, std::ostream& err) {
+  for (const admin::PoolReply& pool : status.pools) {
+    const auto write = [&](const char* kind, const std::string& line) {
+      err << kind << ": " << config::printable("pool " + pool.name + ": " + line) << "\n";
+    };
+    for (const std::string& line : pool.server_differences) write("warning", line);
+    if (!pool.not_compared.empty()) write("note", pool.not_compared);
+  }
+}
+
 /// Warns of problems with the copies of keys in quorum pools.
 void write_replica_warnings(const admin::StatusReply& status, std::ostream& err) {
   for (const admin::PoolReply& pool : status.pools) {
@@ -257,6 +267,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   write_counts_tables(status, out);
   write_memory(status.memory, out);
   for (const admin::PoolReply& pool : status.pools) write_warnings(pool.notes, err);
+  write_server_differences(status, err);
   write_replica_warnings(status, err);
   write_version_note(cluster.cluster_version, cluster.version_waits_for, err);
   write_differences(status, err);

@@ -73,6 +73,10 @@ struct StatsFormat {
   }
   static void fields(auto& io, base::Is<StatsAnswer> auto& m) { io(m.question, m.body); }
   static void fields(auto& io, base::Is<WorkloadReport> auto& m) { io(m.is_sum, m.workload); }
+  static void fields(auto& io, base::Is<PoolDifferences::Entry> auto& m) {
+    io(m.pool, m.lines, m.unknown);
+  }
+  static void fields(auto& io, base::Is<PoolDifferences> auto& m) { io(m.pools); }
 };
 
 template <class Value>

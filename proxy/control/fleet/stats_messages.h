@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/control/fleet/fleet_stats.h"
@@ -56,9 +57,21 @@ struct WorkloadReport {
   std::string workload{};  ///< an encoded FleetWorkload
 };
 
+/// See server_differences.h. A voter sends this before its answer about kFleet, so no observer
+/// reads a server's settings. Release 0.3.0 ignores this message.
+struct PoolDifferences {
+  struct Entry {
+    std::string pool{};
+    std::vector<std::string> lines{};
+    std::string unknown{};
+  };
+
+  std::vector<Entry> pools{};
+};
+
 /// FleetStats goes from each member to all others each second, with the member and its observers.
 using StatsMessage = std::variant<StatsReport, ObserverCount, FleetStats, StatsQuestion,
-                                  StatsAnswer, WorkloadReport>;
+                                  StatsAnswer, WorkloadReport, PoolDifferences>;
 
 std::string encode_stats(const StatsMessage& message);
 std::string encode_traffic(const Traffic& traffic);

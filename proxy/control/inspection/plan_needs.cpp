@@ -167,6 +167,12 @@ void add_new_pool_needs(PlanNeeds& plan, const cluster::DefinePool& seed) {
 
 }  // namespace
 
+bool PoolNeeds::moves_clients() const {
+  return is_new || !migrations.empty() || std::ranges::any_of(servers, [](const auto& one) {
+           return one.second.is_new || one.second.tasks.contains(redis::ServerTask::kSwitchover);
+         });
+}
+
 void PlanNeeds::add_step(const OperatorRequest& request, const OperatorCommand& command,
                          const cluster::ClusterMap& before) {
   const auto after = std::make_shared<const cluster::ClusterMap>(map_after(command, before));

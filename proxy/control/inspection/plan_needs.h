@@ -36,6 +36,9 @@ struct PoolNeeds {
   std::string next_search_server{};  ///< if a migration brings the keys of searches there
   bool is_new = false;
   bool begins_to_compress_hashes = false;  ///< by the reload
+
+  /// Returns true if the commands for some key may reach another server afterwards.
+  bool moves_clients() const;
 };
 
 /// A server that must fit the pool which it has in `map`.

@@ -230,6 +230,7 @@ void AdminPages::gather_status(bool shows_client_data, Answer answer) {
         .reports = reports,
         .recent = from_.stats.recent(),
         .fleet = from_.fleet.fleet(),
+        .server_differences = from_.fleet.differences(),
         .workload = from_.workload.sum(),
         .rebalances = rebalances(),
         .refusals = {},

@@ -287,6 +287,11 @@ admin::PoolReply pool_reply(const StatusPage& page, const relay::PoolPlan& pool)
       if (one.id == pool.id) reply.clients += one.counters.clients;
     }
   }
+  for (const control::PoolDifferences::Entry& one : page.server_differences.pools) {
+    if (one.pool != pool.name) continue;
+    reply.server_differences = one.lines;
+    reply.not_compared = one.unknown;
+  }
   describe_timeouts(page, pool, reply);
   reply.counts = control::reply_of(pool, control::policy_counts_of(page.reports, pool.id),
                                    page.recent.hit_rate_of(pool.name));

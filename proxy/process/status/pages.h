@@ -8,6 +8,7 @@
 #include "consensus/cluster/reconfiguration.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/fleet/fleet_stats.h"
+#include "proxy/control/fleet/stats_messages.h"
 #include "proxy/control/health/health.h"
 #include "proxy/control/metrics/recent_stats.h"
 #include "proxy/control/quorum/copy_alarms.h"
@@ -46,6 +47,7 @@ struct StatusPage {
   const std::vector<relay::WorkerReport>& reports;
   const control::RecentStats& recent;
   const control::FleetStats& fleet;
+  const control::PoolDifferences& server_differences;
   const control::FleetWorkload& workload;
   std::map<cluster::PoolSerial, cluster::RebalanceStatus> rebalances;  ///< quorum pools only
   std::map<cluster::BackendSerial, std::string> refusals;  ///< reasons against admission

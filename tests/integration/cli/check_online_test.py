@@ -3,7 +3,23 @@ problem with any other pool."""
 
 import harness
 from harness import HOST, QUORATE, free_port, run, slow, wait_until
+from harness.fakes import FakeRedis
 from harness.resp import Resp
+
+
+class LongCursors(FakeRedis):
+    """Answers SCAN with `cursor`, and adds `field` to INFO."""
+
+    def __init__(self, cursor, field=b""):
+        self.cursor, self.field = cursor, field
+        super().__init__()
+
+    def execute(self, words):
+        if words[0].upper() == b"INFO":
+            return self.bulk(b"redis_version:4.0.0\r\nrole:master\r\n" + self.field)
+        if words[0].upper() == b"SCAN":
+            return b"*2\r\n" + self.bulk(self.cursor) + b"*0\r\n"
+        return super().execute(words)
 
 
 class CheckOnline(harness.Test):
@@ -14,6 +30,14 @@ class CheckOnline(harness.Test):
         states = {row[1]: row[-1] for row in (line.split("\t") for line in done.stdout.splitlines())}
         self.assertEqual(done.returncode, int(set(states.values()) != {"ok"}), done.stderr)
         return states
+
+    def test_cursors_that_are_too_long_for_the_pool_are_named(self):
+        for how in [b"%d" % 2**61], [b"_key"], [b"0", b"kvrocks_version:2.12.0\r\n"]:
+            server = LongCursors(*how)
+            self.addCleanup(server.close)
+            for others in [], [self.redis().address]:
+                done = run(QUORATE, "check", "--online", self.config({"p": {"backends": [server.address, *others]}}))
+                self.assertEqual(f"SCAN will not work: the cursors of {server.address} " in done.stderr, bool(others))
 
     @slow
     def test_a_cluster_is_accepted_if_it_has_its_slots(self):

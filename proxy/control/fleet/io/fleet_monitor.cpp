@@ -36,7 +36,10 @@ void add_what_voter_lacks(const FleetStats& own, const Traffic& own_keys, FleetS
 }  // namespace
 
 void FleetMonitor::on_tick(const Tick& tick) {
-  if (tick.now - voter_heard_ >= kStatsExpiry) from_voter_.reset();
+  if (from_voter_ && tick.now - voter_heard_ >= kStatsExpiry) {
+    from_voter_.reset();
+    differences_ = {};
+  }
   answers_.on_time(tick.now);
 }
 
@@ -62,6 +65,7 @@ void FleetMonitor::on_second() {
   slow_pools_ = self.slow_pool.empty() ? std::vector<SlowPool>() : slow_pools(own_.traffic);
   history_.add(sum_, now);
   servers_.on_second(topology_.plan(), sum_, !self.is_observer);
+  is_comparison_due_ = !self.is_observer;
   given_answers_.clear();
   answered_bytes_ = 0;
 
@@ -75,6 +79,11 @@ void FleetMonitor::on_second() {
         membership_->send_stats(peer.link, encode_stats(std::move(*report)));
     }
   }
+}
+
+void FleetMonitor::renew_differences() {
+  if (std::exchange(is_comparison_due_, false))
+    differences_ = servers_.differences(topology_.plan());
 }
 
 void FleetMonitor::read_keys() {
@@ -134,12 +143,19 @@ void FleetMonitor::on_observer_message(const member::StatsPeer& from, StatsMessa
     if (answer.empty())
       answer = encode_stats(StatsAnswer{*question, answer_to(*question, !from.is_restricted)});
     answered_bytes_ += answer.size();
+    if (question->topic == StatsQuestion::Topic::kFleet) {
+      renew_differences();
+      const std::string differences = encode_stats(differences_);
+      answered_bytes_ += differences.size();
+      membership_->send_stats(from.link, differences);
+    }
     membership_->send_stats(from.link, answer);
   }
 }
 
 void FleetMonitor::on_voter_message(StatsMessage message) {
   if (const auto* count = std::get_if<ObserverCount>(&message)) reporter_.on_count(*count);
+  if (auto* found = std::get_if<PoolDifferences>(&message)) differences_ = std::move(*found);
   auto* answer = std::get_if<StatsAnswer>(&message);
   if (answer == nullptr) return;
   const base::Instant now = common::monotonic_now();
@@ -185,6 +201,7 @@ void FleetMonitor::ask_voter(const StatsQuestion& question, VoterAnswers::Reader
 
 void FleetMonitor::refresh(std::function<void()> done) {
   if (membership_ != nullptr && own_.proxies.empty()) add_up();
+  renew_differences();
   ask_voter({StatsQuestion::Topic::kFleet},
             [done = std::move(done)](const std::string&) { done(); });
 }

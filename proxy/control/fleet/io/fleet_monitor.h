@@ -26,9 +26,13 @@ namespace quorate::control {
 class FleetMonitor final : public Component {
  public:
   /// The arguments must outlive the monitor.
-  FleetMonitor(uv_loop_t* loop, io::ReadBuffer& buffer, const relay::ProcessFacts& facts,
-               const Topology& topology, const StatsCollector& stats)
-      : facts_(facts), topology_(topology), stats_(stats), servers_(loop, buffer, facts) {}
+  FleetMonitor(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
+               const relay::ProcessFacts& facts, const Topology& topology,
+               const StatsCollector& stats)
+      : facts_(facts),
+        topology_(topology),
+        stats_(stats),
+        servers_(loop, buffer, settings, facts) {}
 
   void set_membership(member::Membership& membership) override { membership_ = &membership; }
   void on_tick(const Tick& tick) override;
@@ -43,6 +47,8 @@ class FleetMonitor final : public Component {
   /// Brings this proxy's keys up to date. They are otherwise a few seconds old.
   void refresh_keys();
   const FleetStats& fleet() const { return from_voter_ ? *from_voter_ : sum_; }
+  /// Returns how the servers of each pool differ. An observer knows that after refresh().
+  const PoolDifferences& differences() const { return differences_; }
   /// Returns the stats of this proxy alone.
   const FleetStats& own() const { return own_; }
   /// Calls `reader` with the body of a route, as refresh() calls `done`. The body is "" for an
@@ -63,6 +69,8 @@ class FleetMonitor final : public Component {
 
  private:
   void read_keys();
+  /// Renews `differences_`, at most once a second. An observer keeps those of its voter.
+  void renew_differences();
   /// Renews `own_` and `sum_`, and returns the part of this proxy and its observers.
   FleetStats add_up();
   std::optional<uint64_t> link_to_voter() const;
@@ -84,6 +92,8 @@ class FleetMonitor final : public Component {
   FleetStats sum_;
   TrafficHistory history_;
   ServerPoller servers_;
+  PoolDifferences differences_;
+  bool is_comparison_due_ = false;
   /// The encoded answers of this second, by question and by whether the asker is restricted.
   std::map<std::pair<StatsQuestion, bool>, std::string> given_answers_;
   size_t answered_bytes_ = 0;  ///< in this second

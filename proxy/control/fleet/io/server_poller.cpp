@@ -7,9 +7,11 @@
 
 #include "backends/memcached/handshake.h"
 #include "backends/memcached/own_requests.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/error.h"
 #include "proxy/common/clock.h"
+#include "proxy/control/fleet/server_differences.h"
 #include "proxy/control/metrics/recent_stats.h"
 #include "proxy/control/timeline/io/cluster_time.h"
 
@@ -22,6 +24,10 @@ constexpr base::Duration kBetweenShownReadings = std::chrono::seconds(2);
 constexpr base::Duration kReadingTimeout = std::chrono::seconds(3);
 constexpr size_t kReadingsPerSecond = 10;
 
+bool is_in_pool(const relay::BackendPlan& server) {
+  return server.state != cluster::BackendState::kRemoved;
+}
+
 }  // namespace
 
 ServerPoller::Server& ServerPoller::server_of(const relay::PoolPlan& pool,
@@ -30,6 +36,7 @@ ServerPoller::Server& ServerPoller::server_of(const relay::PoolPlan& pool,
   Server& server = place->second;
   if (is_new) server.asked = common::monotonic_now();
   server.plan = std::move(backend);
+  server.pool = pool.name;
   server.is_redis = pool.protocol == cluster::Protocol::kRedis;
   return server;
 }
@@ -56,8 +63,15 @@ void ServerPoller::on_second(const relay::ServingPlan& plan, const FleetStats& f
   readings_left_ = kReadingsPerSecond;
   const bool adds_traffic = ++seconds_ % RecentStats::kRecentSteps == 0;
   const base::Instant now = common::monotonic_now();
+  std::map<std::string_view, size_t> sizes;  // of the pools
+  for (const auto& [key, server] : servers_) sizes[server.pool] += is_in_pool(*server.plan) ? 1 : 0;
   std::vector<Server*> due;
   for (auto& [key, server] : servers_) {
+    const bool is_compared = polls_all && is_in_pool(*server.plan) && sizes[server.pool] > 1;
+    if (std::exchange(server.is_compared, is_compared) != is_compared) {
+      server.config.reset();
+      if (is_compared) server.asked = now - kBetweenReadings;
+    }
     if (polls_all && now - server.asked >= kBetweenReadings) due.push_back(&server);
     if (!adds_traffic) continue;
     const auto& [pool, name, address] = key;
@@ -89,6 +103,24 @@ std::string ServerPoller::json(const relay::ServingPlan& plan, const std::string
   return server.history.json(cluster_time_ms(facts_));
 }
 
+PoolDifferences ServerPoller::differences(const relay::ServingPlan& plan) const {
+  std::map<std::string, std::vector<ComparedServer>> pools;
+  for (const auto& [key, server] : servers_) {
+    if (server.config)
+      pools[server.pool].push_back(
+          {server.plan->label, *server.config, server.plan->has_one_database()});
+  }
+  PoolDifferences all;
+  for (const auto& [name, servers] : pools) {
+    const relay::PoolPlan* pool = plan.pool_named(name);
+    if (pool == nullptr) continue;
+    ServerDifferences found = compare_servers(servers, pool->protocol, pool->consistency);
+    if (!found.lines.empty() || !found.unknown.empty())
+      all.pools.push_back({name, std::move(found.lines), std::move(found.unknown)});
+  }
+  return all;
+}
+
 void ServerPoller::read(Server& server) {
   if (client_.is_open(server.connection)) return;
   server.asked = common::monotonic_now();
@@ -99,7 +131,7 @@ void ServerPoller::read(Server& server) {
   link::Greeting requests;
   if (server.is_redis) {
     server.connection = client_.open_redis(plan, kReadingTimeout, on_failure);
-    wire::append_command(requests.bytes, {"INFO"});
+    wire::append_command(requests.bytes, {wire::own_spelling("INFO")});
   } else {
     const auto commands =
         server.speaks_binary ? memcached::CommandSet::kBinary : memcached::CommandSet::kText;
@@ -110,8 +142,39 @@ void ServerPoller::read(Server& server) {
   }
   client_.ask(server.connection, requests.bytes, requests.replies + 1,
               [this, &server](const client::AsyncClient::Replies& replies) {
-                finish(server, server.is_redis ? read_redis_info(replies.back())
-                                               : read_memcached_stats(replies.back()));
+                const std::string& reply = replies.back();
+                if (server.is_redis) return read_redis_config(server, reply);
+                read_memcached_settings(server, reply);
+              });
+}
+
+void ServerPoller::read_redis_config(Server& server, const std::string& info) {
+  redis::CommandNames names;
+  if (const config::PoolSettings* own = settings_.find_pool(server.pool))
+    names.lines = own->rename_commands;
+  const auto commands = server.is_compared ? server.reader.on_info(info, names) : redis::Pipeline();
+  const auto on_replies = [this, &server, reading = read_redis_info(info)](
+                              const client::AsyncClient::Replies& replies) {
+    server.reader.on_replies(replies);
+    const ServerConfig& config = server.reader.config();
+    if (server.is_compared && (!replies.empty() || !config.values.empty())) server.config = config;
+    finish(server, reading);
+  };
+  if (commands.count() == 0) return on_replies({});
+  client_.ask(server.connection, commands.bytes, commands.count(), on_replies);
+}
+
+void ServerPoller::read_memcached_settings(Server& server, const std::string& stats) {
+  const ServerReading reading = read_memcached_stats(stats);
+  if (!server.is_compared || !reading) return finish(server, reading);
+  std::string request;
+  memcached::append_stats(
+      request, server.speaks_binary ? memcached::CommandSet::kBinary : memcached::CommandSet::kText,
+      "settings");
+  client_.ask(server.connection, request, 1,
+              [this, &server, stats, reading](const client::AsyncClient::Replies& replies) {
+                if (server.is_compared) server.config = read_memcached_config(stats, replies[0]);
+                finish(server, reading);
               });
 }
 

@@ -15,6 +15,7 @@
 #include "proxy/common/clock.h"
 #include "proxy/config/address.h"
 #include "proxy/config/login.h"
+#include "proxy/control/inspection/io/inspect_backend.h"
 #include "proxy/control/inspection/memory_growth.h"
 #include "proxy/control/persistence/persistence_check.h"
 
@@ -25,9 +26,8 @@ namespace {
 constexpr base::Duration kTimeForAllServers = std::chrono::seconds(10);
 constexpr base::Duration kTimeForAnswer = std::chrono::seconds(2);
 constexpr size_t kMaxIndexBytes = 4 * limits::kMiB;  // of all definitions at one server
-constexpr size_t kMaxUnknownLines = 10;
+constexpr size_t kMaxUnknownLines = 24;
 constexpr uint64_t kKeysOfPage = 1000;
-constexpr const char* kEventsSetting = "notify-keyspace-events";
 
 /// A connection whose failures are thrown as keys::TransientError. Unlike keys::Server, it returns
 /// each error reply, because a replica answers a trial with READONLY.
@@ -89,14 +89,6 @@ bool is_exec_refused(CheckedServer& server) {
   return reply.is_error("ERR unknown") || reply.text.find("NOPERM") != std::string::npos;
 }
 
-/// Both are values of kEventsSetting, in which "A" stands for most classes of events.
-bool has_events(std::string_view flags, std::string_view wanted) {
-  const auto has = [](std::string_view all, char flag) { return all.find(flag) != all.npos; };
-  return std::ranges::all_of(wanted, [&](char flag) {
-    return has(flags, flag) || (has(flags, 'A') && has("g$lshzxetd", flag));
-  });
-}
-
 std::string glob_of_prefix(std::string_view prefix) {
   std::string glob;
   for (const char c : prefix) glob.append({'\\', c});
@@ -135,12 +127,10 @@ class NeedsChecker {
 
   NeedsVerdict run() {
     const bool is_redis = pool_.protocol == config::Protocol::kRedis;
-    compares_events_ =
-        is_redis && !is_quorum(consistency()) && scope_ != CheckScope::kStepOfApply &&
-        std::ranges::any_of(needs_.servers, [](const auto& one) { return one.second.is_new; });
+    const bool compares = scope_ != CheckScope::kStepOfApply && needs_.moves_clients();
     for (const auto& [address, one] : needs_.servers) {
-      if (!one.tasks.empty() || needs_.is_new || (is_redis && looks_at_data_ && one.has_keys) ||
-          (compares_events_ && (one.is_new || one.has_keys)) ||
+      if (!one.tasks.empty() || needs_.is_new || (compares && one.is_new) ||
+          (is_redis && looks_at_data_ && one.has_keys) ||
           (one.gets_lists && new_lists_ != cluster::KeyPolicies{})) {
         servers_.push_back({address, one});
       }
@@ -155,11 +145,11 @@ class NeedsChecker {
     for (Server& server : servers_) {
       judge_indexes(server);
       judge_commands(server);
-      judge_events(server);
       judge_room(server);
       if (!server.refusal.empty())
         verdict_.refusals.push_back(server.address + " " + server.refusal);
     }
+    if (compares) compare();
     // One faulty server must not keep the operator from a change.
     if (!trusts_servers(consistency()) && verdict_.refusals.size() == 1)
       verdict_.unknown.push_back(std::exchange(verdict_.refusals, {}).front());
@@ -179,9 +169,8 @@ class NeedsChecker {
     std::vector<SearchIndex> indexes{};
     std::optional<std::string> lost_document{};  ///< see LayoutChange::takes_from_index()
     bool is_scanned = false;
-    std::optional<std::string> events{};  ///< the value of kEventsSetting
-    std::optional<uint64_t> room{};       ///< see Info::room()
-    bool is_full_cache = false;           ///< it has evicted keys, and may evict any key
+    std::optional<uint64_t> room{};  ///< see Info::room()
+    bool is_full_cache = false;      ///< it has evicted keys, and may evict any key
     MemoryGrowth growth{};
     bool refuses_sizes = false;
 
@@ -262,10 +251,6 @@ class NeedsChecker {
     const redis::CommandNames names{pool_.rename_commands};
     CheckedServer connection = connect(server);
     read_info(server, connection.ask({wire::own_spelling("INFO")}));
-    if (compares_events_) {
-      const wire::RespTree reply = connection.ask({names("CONFIG"), "GET", kEventsSetting});
-      if (const wire::RespTree* value = reply.find(kEventsSetting)) server.events = value->text;
-    }
     std::set<redis::ServerTask> tasks = server.needs.tasks;
     if (tasks.contains(redis::ServerTask::kMigration)) tasks.insert(redis::ServerTask::kFunctions);
     if (tasks.contains(redis::ServerTask::kRewrite))
@@ -348,20 +333,28 @@ class NeedsChecker {
     }
   }
 
-  /// A server that sends fewer keyspace events leaves their subscribers without an error.
-  void judge_events(Server& server) const {
-    if (!server.needs.is_new || !server.events) return;
-    const Server* model = nullptr;
-    for (const Server& other : servers_) {
-      if (other.needs.is_new || !other.events) continue;
-      if (has_events(*server.events, *other.events)) return;
-      model = &other;
+  // ---- Settings.
+
+  void compare() {
+    std::vector<config::BackendSettings> backends;
+    std::vector<const ServerNeeds*> roles;
+    for (const auto& [address, one] : needs_.servers) {
+      const auto tried = std::ranges::find(servers_, address, &Server::address);
+      if ((tried != servers_.end() && tried->is_absent) || !config::parse_address(address).ok())
+        continue;
+      backends.push_back(settings_of({address, one}));
+      roles.push_back(&one);
     }
-    if (model == nullptr) return;
-    server.refuse(fmt::format(
-        "has {} \"{}\", and {} has \"{}\". Subscribers would miss events: give it the same",
-        kEventsSetting, redis::sanitized(*server.events), model->address,
-        redis::sanitized(*model->events)));
+    std::vector<ComparedServer> configs = inspect_configs(pool_, backends, kTimeForAnswer, end_);
+    for (size_t i = 0; i < configs.size(); ++i) {
+      configs[i].is_new = roles[i]->is_new;
+      if (!roles[i]->is_new && !roles[i]->has_keys) configs[i].config.is_replica = true;
+    }
+    config::PoolSettings next = pool_;
+    next.consistency = consistency();
+    ServersVerdict found = judge_servers(configs, settings_, next, !needs_.migrations.empty());
+    if (!found.refusal.empty()) verdict_.refusals.push_back(std::move(found.refusal));
+    verdict_.unknown.insert(verdict_.unknown.begin(), found.warnings.begin(), found.warnings.end());
   }
 
   // ---- Data.
@@ -581,7 +574,6 @@ class NeedsChecker {
   base::Instant scans_end_{};
   cluster::KeyPolicies new_lists_;
   bool looks_at_data_ = false;
-  bool compares_events_ = false;
   bool has_functions_ = false;
   bool has_listed_hashes_ = false;
   std::vector<Server> servers_;

@@ -21,7 +21,7 @@ enum class CheckScope : uint8_t {
 
 struct NeedsVerdict {
   std::vector<std::string> refusals{};  ///< each names the server, the problem and the remedy
-  std::vector<std::string> unknown{};   ///< what was not checked, and why
+  std::vector<std::string> unknown{};   ///< what was not checked, and other warnings
 };
 
 /// `settings` has the logins of the servers.

@@ -4,20 +4,24 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <atomic>
 #include <ctime>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 
 #include "backends/memcached/handshake.h"
 #include "backends/wire/hiredis_reader/hiredis_reader.h"
 #include "backends/wire/memcached/memcached_binary.h"
+#include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/error.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/blocking_socket.h"
 #include "proxy/client/endpoints.h"
+#include "proxy/common/clock.h"
 #include "proxy/config/login.h"
 #include "proxy/control/persistence/persistence_check.h"
 
@@ -141,6 +145,25 @@ bool answers_in_plain_text(config::Address address, base::Duration timeout) {
          first[0] > ' ';
 }
 
+ServerConfig inspect_config(const config::PoolSettings& pool,
+                            const config::BackendSettings& backend, base::Duration timeout) {
+  auto server = client::log_in(backend, pool.protocol, timeout);
+  server.set_max_reply_bytes(limits::kMiB);
+  if (pool.protocol == config::Protocol::kMemcached) {
+    const std::string stats = server.exchange("stats\r\n");
+    return read_memcached_config(stats, server.exchange("stats settings\r\n"));
+  }
+  RedisConfigReader reader;
+  const redis::CommandNames names{pool.rename_commands};
+  const std::string info = server.exchange(wire::encode_command({wire::own_spelling("INFO")}));
+  reader.on_replies(server.exchange(reader.on_info(info, names)));
+  ServerConfig config = reader.config();
+  if (backend.database() != 0) server.ask({"SELECT", std::to_string(backend.database())});
+  config.note_cursor(
+      server.exchange(wire::encode_command({wire::own_spelling("SCAN"), "0", "COUNT", "1"})));
+  return config;
+}
+
 }  // namespace
 
 Inspection inspect_redis(const config::BackendSettings& backend, RedisRole needed,
@@ -178,6 +201,38 @@ config::BackendSettings discovered_backend(const config::PoolSettings& pool,
   backend.user = login.user;
   backend.password = login.password;
   return backend;
+}
+
+std::vector<config::BackendSettings> discovered_backends(const config::PoolSettings& pool,
+                                                         const FoundServers& found) {
+  std::vector<config::BackendSettings> servers;
+  for (const FoundPrimary& primary : found.primaries) {
+    servers.push_back(discovered_backend(pool, {primary.address.host, primary.address.port}));
+    for (const ServerAddress& replica : primary.replicas)
+      servers.push_back(discovered_backend(pool, {replica.host, replica.port}));
+  }
+  return servers;
+}
+
+std::vector<ComparedServer> inspect_configs(const config::PoolSettings& pool,
+                                            std::span<const config::BackendSettings> servers,
+                                            base::Duration timeout, base::Instant end) {
+  constexpr size_t kMaxConfigThreads = 8;
+  std::vector<ComparedServer> found(servers.size());
+  std::atomic<size_t> next{0};
+  const auto work = [&] {
+    for (size_t i = next++; i < servers.size(); i = next++) {
+      const bool is_secret = servers[i].secrets.contains("address");
+      found[i].address = is_secret ? "(secret)" : servers[i].address.text();
+      found[i].has_db = servers[i].db.has_value();
+      if (common::monotonic_now() < end)
+        found[i].config = inspect_config(pool, servers[i], timeout);
+    }
+  };
+  std::vector<std::jthread> threads;
+  while (threads.size() < std::min(kMaxConfigThreads, servers.size())) threads.emplace_back(work);
+  threads.clear();
+  return found;
 }
 
 /// The seed is asked what the running proxy would ask.

@@ -7,12 +7,14 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "backends/tls/peer.h"
 #include "consensus/base/time.h"
 #include "consensus/failover/server_state.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/discovery/discovery.h"
+#include "proxy/control/fleet/server_differences.h"
 #include "proxy/control/inspection/server_facts.h"
 
 namespace quorate::control {
@@ -65,6 +67,16 @@ Inspection inspect_server(const config::PoolSettings& pool, const config::Backen
 /// Returns kUnknown if the server does not tell its settings.
 cluster::Persistence inspect_persistence(const config::PoolSettings& pool,
                                          const config::BackendSettings& backend);
+
+/// Reads what compare_servers() needs, from several servers at a time. A server that does not
+/// answer, or whose turn comes after `end`, tells nothing.
+std::vector<ComparedServer> inspect_configs(const config::PoolSettings& pool,
+                                            std::span<const config::BackendSettings> servers,
+                                            base::Duration timeout,
+                                            base::Instant end = base::kNever);
+/// Returns each primary that a seed has named, and behind it its replicas.
+std::vector<config::BackendSettings> discovered_backends(const config::PoolSettings& pool,
+                                                         const FoundServers& found);
 
 /// Predicts the refusals of the cluster, which polls each server again before it makes it a
 /// replica. Sets the problem of each server that could not be a replica. `servers` are the
