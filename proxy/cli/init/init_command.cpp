@@ -28,6 +28,7 @@
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/init/init_files.h"
+#include "proxy/cli/init/named_servers.h"
 #include "proxy/cli/init/survey.h"
 #include "proxy/cli/options/commands.h"
 #include "proxy/cli/table.h"
@@ -57,6 +58,7 @@ struct InitOptions {
   std::string sentinel_name;
   std::string user;
   std::vector<std::string> password_files;
+  std::vector<std::string> rename_commands;
   TlsFlags tls;
   bool dry_run = false;
   bool may_ask = false;  ///< standard input is a terminal
@@ -123,6 +125,38 @@ std::vector<control::Inspection> inspect_new_pool(const config::PoolSettings& po
   return found;
 }
 
+/// Returns why the proxy could not use the servers that the seeds announce. A replica that is only
+/// down is no problem.
+std::vector<std::string> problems_behind_seeds(const config::PoolSettings& pool,
+                                               const control::FoundServers& found) {
+  using enum control::RedisRole;
+  const bool is_cluster = pool.discovery == config::Discovery::kCluster;
+  std::vector<std::string> problems;
+  bool has_wrong_certificate = false;
+  const auto inspect = [&](const control::ServerAddress& address, control::RedisRole role) {
+    const std::string problem =
+        control::inspect_redis(control::discovered_backend(pool, {address.host, address.port}),
+                               is_cluster ? kClusterNode : role, pool.limits.connect_timeout)
+            .problem;
+    const bool is_of_certificate = base::tells_of(problem, base::ErrorKind::kCertificate);
+    has_wrong_certificate = has_wrong_certificate || is_of_certificate;
+    if (is_of_certificate || (!problem.empty() && role == kPrimary))
+      problems.push_back("the announced address " + address.text() + " fails: " + problem);
+  };
+  for (const control::FoundPrimary& primary : found.primaries) {
+    inspect(primary.address, kPrimary);
+    for (const control::ServerAddress& replica : primary.replicas) inspect(replica, kReplica);
+  }
+  if (has_wrong_certificate) {
+    problems.back() += fmt::format(
+        ". Give --sni with a name that all certificates have, or let the servers announce the "
+        "names in their certificates ({})",
+        is_cluster ? "cluster-announce-hostname, and cluster-preferred-endpoint-type hostname"
+                   : "SENTINEL announce-hostnames");
+  }
+  return problems;
+}
+
 /// `found` is the result of inspect_new_pool().
 std::string power_failure_note(const config::PoolSettings& pool,
                                const std::vector<control::Inspection>& found) {
@@ -141,10 +175,22 @@ std::string power_failure_note(const config::PoolSettings& pool,
 /// One run of the command. A step that fails throws backup::Error.
 class InitCall {
  public:
-  InitCall(const InitOptions& options, std::istream& in, std::ostream& out, std::ostream& err)
-      : options_(options), in_(in), out_(out), err_(err) {}
+  InitCall(InitOptions options, std::istream& in, std::ostream& out, std::ostream& err)
+      : options_(std::move(options)), in_(in), out_(out), err_(err) {}
 
   void run() {
+    auto named = read_named_servers(options_.addresses, options_.user);
+    if (!named) throw backup::Error(named.error(), kExitUsage);
+    named_ = std::move(named).value();
+    if (named_.has_tls) options_.tls.tls = true;
+    if (options_.sentinel_name.empty()) options_.sentinel_name = named_.sentinel_name;
+    for (std::string_view line : options_.rename_commands) {
+      if (redis::may_be_renamed(base::cut_at(line, ' ')) && !line.empty()) continue;
+      throw backup::Error(
+          "--rename-command: give CONFIG, REPLICAOF, FAILOVER, ACL or CLIENT, one blank, and the "
+          "new name. Other commands need no option",
+          kExitUsage);
+    }
     survey();
     auto proposed = propose_pool(servers_, options_.consistency, sentinel_name_);
     if (!proposed) throw backup::Error(proposed.error());
@@ -184,9 +230,9 @@ class InitCall {
   }
 
   Survey::Options survey_options() {
-    Survey::Options survey{.user = options_.user, .ask_password = [this](const std::string& text) {
-                             return ask(text, true);
-                           }};
+    Survey::Options survey{
+        .names = {options_.rename_commands},
+        .ask_password = [this](const std::string& text) { return ask(text, true); }};
     for (const std::string& file : options_.password_files) {
       survey.passwords.push_back(backup::password_of({.password_file = file}, nullptr));
       if (config::process_environment().is_writable_by_all(file))
@@ -223,19 +269,19 @@ class InitCall {
 
   void survey() {
     Survey survey(survey_options());
-    const auto add = [&survey](const std::string& address) {
-      const auto why = survey.add(address);
+    const auto add = [&survey](const std::string& address, const config::Login& login) {
+      const auto why = survey.add(address, login);
       if (!why) return;
       const bool is_away = why->kind == base::ErrorKind::kCannotConnect;
       throw backup::Error(why->text, is_away ? kExitUnreachable : kExitFailed);
     };
-    for (const std::string& text : options_.addresses)
-      add(address_in_option("address", text, 6379).text());
-    if (survey.servers().size() < options_.addresses.size())
+    for (const NamedServers::Server& one : named_.servers) add(one.address, one.login);
+    if (survey.servers().size() < named_.servers.size())
       throw backup::Error("two of the addresses lead to the same server", kExitUsage);
     const auto sentinel =
         std::ranges::find(survey.servers(), ServerKind::kSentinel, &SurveyedServer::kind);
-    if (sentinel != survey.servers().end()) add(choose_primary(*sentinel));
+    if (sentinel != survey.servers().end())
+      add(choose_primary(*sentinel), named_.servers.front().login);
     for (const std::string& why : survey.add_relatives())
       err_ << "warning: left out: " << config::printable(why) << "\n";
     servers_ = survey.servers();
@@ -287,7 +333,9 @@ class InitCall {
                    .folder = is_local_ ? absolute_path(options_.folder) : kPackageFolder,
                    .secret = member::random_hex(64),
                    .mac_key = random_key(),
-                   .tls = tls};
+                   .tls = tls,
+                   .rename_commands = options_.rename_commands,
+                   .database = named_.database};
     const uint16_t port = proposal_.protocol == config::Protocol::kRedis ? 6380 : 11311;
     for (const std::string& host : hosts) {
       const config::Address peer = address_in_option("--proxy", host, 7400);
@@ -332,11 +380,28 @@ class InitCall {
         if (!note.empty()) proposal_.notes.push_back(server + config::printable(note));
       }
     }
+    if (!problems.empty() && std::ranges::any_of(servers_, &SurveyedServer::may_rename_commands))
+      problems.back() += ". For a renamed command, give --rename-command 'COMMAND NEW-NAME'";
+    if (problems.empty()) problems = problems_behind_seeds(pool, found.front().servers);
     if (!problems.empty()) throw backup::Error(fmt::to_string(fmt::join(problems, "; and ")));
     proposal_.notes.push_back(power_failure_note(pool, found));
-    if (!proposal_.login.user.empty())
-      proposal_.notes.emplace_back(
-          "clients send the same password, but no user; `users` defines users");
+    note_what_clients_notice(loaded.value().settings, found.front().servers);
+  }
+
+  void note_what_clients_notice(const config::Settings& settings,
+                                const control::FoundServers& discovered) {
+    const config::PoolSettings& pool = settings.pools.front();
+    const auto servers = pool.discovery == config::Discovery::kNone
+                             ? pool.backends
+                             : control::discovered_backends(pool, discovered);
+    const auto configs = control::inspect_configs(pool, servers, pool.limits.connect_timeout);
+    for (const std::string& line : control::judge_servers(configs, settings, pool, false).warnings)
+      proposal_.notes.push_back(config::printable(line));
+    for (std::string& note : notes_on_users(servers_, proposal_))
+      proposal_.notes.push_back(std::move(note));
+    if (named_.database == 0 || pool.is_quorum()) return;
+    proposal_.notes.push_back(fmt::format(
+        "the pool serves all databases, so clients keep the /{} in their URL", named_.database));
   }
 
   std::string path_of(const NewFile& file) const {
@@ -402,10 +467,11 @@ class InitCall {
     }
   }
 
-  const InitOptions& options_;
+  InitOptions options_;  ///< with what the URLs say
   std::istream& in_;
   std::ostream& out_;
   std::ostream& err_;
+  NamedServers named_;
   std::vector<SurveyedServer> servers_;
   std::string sentinel_name_;
   Proposal proposal_;
@@ -435,7 +501,8 @@ void add_init_command(CLI::App& app, int& result) {
   auto* init = app.add_subcommand("init", "look at running servers, and write a configuration");
   init->add_option("address", options->addresses,
                    "Redis or memcached servers, Sentinels, or nodes of a\n"
-                   "Redis Cluster: host:port or unix:/path")
+                   "Redis Cluster: host:port, unix:/path or\n"
+                   "redis://user:password@host:port; rediss:// for TLS")
       ->required();
   init->add_option_function<std::string>(
           "--consistency",
@@ -465,6 +532,8 @@ void add_init_command(CLI::App& app, int& result) {
   add("--password-file", "FILE", options->password_files,
       "a password of the servers or Sentinels; may be repeated\n"
       "(default: QUORATE_PASSWORD, REDISCLI_AUTH, or a question)");
+  add("--rename-command", "'COMMAND NEW-NAME'", options->rename_commands,
+      "the servers' name for CONFIG, REPLICAOF, FAILOVER, ACL\nor CLIENT; may be repeated");
   init->add_flag("--dry-run", options->dry_run, "print the configuration, and write nothing");
   const CLI::Option* yes =
       init->add_flag("-y,--yes")->description("never ask; fail if an answer is missing");

@@ -123,6 +123,13 @@ class FileWriter {
       if (!login.user.empty()) add("sentinel_user", config::literal(login.user));
       if (!login.password.empty()) add("sentinel_password", kept("password", login.password));
     }
+    if (deployment_.database != 0 && cluster::is_quorum(proposal_.consistency))
+      add("database", std::to_string(deployment_.database), "clients select this");
+    std::vector<std::string> renamed;
+    renamed.reserve(deployment_.rename_commands.size());
+    for (const std::string& line : deployment_.rename_commands)
+      renamed.push_back(kept("renamed-command", line));
+    if (!renamed.empty()) add("rename_commands", fmt::format("[{}]", fmt::join(renamed, ", ")));
     if (deployment_.tls.tls) add("backend_tls", "\"servers\"");
     add_backends();
   }

@@ -22,8 +22,10 @@ struct Deployment {
   std::vector<NewProxy> proxies;
   std::string folder;  ///< where the proxies find the files; absolute
   std::string secret;
-  std::string mac_key{};  ///< used only by a byzantine pool
-  TlsFlags tls;           ///< with absolute paths
+  std::string mac_key{};                       ///< used only by a byzantine pool
+  TlsFlags tls;                                ///< with absolute paths
+  std::vector<std::string> rename_commands{};  ///< each is "COMMAND NEW-NAME", and a secret
+  uint16_t database = 0;                       ///< the one that clients select
 };
 
 struct NewFile {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <utility>
 
 #include "backends/redis/busy_threshold.h"
@@ -250,6 +251,33 @@ Proposed propose_pool(const Servers& servers, std::optional<Consistency> wanted,
                     base::counted(primary->sentinels, "Sentinel")));
   }
   return proposal;
+}
+
+std::vector<std::string> notes_on_users(const Servers& servers, const Proposal& proposal) {
+  std::set<std::string> users;
+  Servers unknown;
+  for (const SurveyedServer& one : servers) {
+    if (!one.users) unknown.push_back(one);
+    if (one.users) users.insert(one.users->begin(), one.users->end());
+  }
+  const std::string& own = proposal.login.user;
+  if (!own.empty()) users.insert(own);
+  // The pool's default user gets the password of the proxy's own user.
+  if (own.empty() || own == "default") users.erase("default");
+  std::vector<std::string> notes;
+  if (!users.empty()) {
+    notes.push_back(fmt::format(
+        "the proxy does not know these ACL users of the servers: {}. Clients send {}. To keep "
+        "their logins, put their lines of ACL LIST into the pool's `users`",
+        fmt::join(users, ", "),
+        proposal.login.password.empty() ? "no login" : "the pool's password, and no user"));
+  }
+  if (!unknown.empty()) {
+    notes.push_back("the ACL users of " + addresses_of(unknown) +
+                    " are unknown, because ACL LIST is refused. The proxy knows only those in the "
+                    "pool's `users`");
+  }
+  return notes;
 }
 
 }  // namespace quorate::cli

@@ -22,6 +22,9 @@ struct SurveyedServer : control::ServerFacts {
   config::Login login{};
   bool has_sentinel = false;
   bool has_low_busy_threshold = false;
+  bool may_rename_commands = false;  ///< it lacks one of redis::kRenamable
+  /// The ACL users that are on, or nullopt if the server does not list them.
+  std::optional<std::vector<std::string>> users = std::vector<std::string>();
   std::string marked{};  ///< whose data the mark of a cluster names; empty without a mark
 };
 
@@ -42,5 +45,10 @@ struct Proposal {
 base::Result<Proposal, std::string> propose_pool(const std::vector<SurveyedServer>& servers,
                                                  std::optional<config::Consistency> wanted,
                                                  const std::string& sentinel_name = {});
+
+/// Returns a note for the users of `servers` that could not log in to the proposed pool, and one
+/// for the servers that do not list theirs.
+std::vector<std::string> notes_on_users(const std::vector<SurveyedServer>& servers,
+                                        const Proposal& proposal);
 
 }  // namespace quorate::cli

@@ -7,6 +7,7 @@
 #include "backends/redis/connection_names.h"
 #include "backends/redis/info.h"
 #include "backends/redis/pipeline.h"
+#include "backends/redis/server_release.h"
 #include "proxy/config/address.h"
 #include "proxy/control/inspection/io/search_marks.h"
 
@@ -47,9 +48,34 @@ std::string look_at_memcached(client::BlockingClient& connection, SurveyedServer
   return note_mark(connection, config::Protocol::kMemcached, server);
 }
 
+std::optional<std::vector<std::string>> users_of(client::BlockingClient& connection,
+                                                 const redis::CommandNames& names,
+                                                 uint32_t release) {
+  constexpr size_t kMaxUsers = 1000;
+  std::vector<std::string> users;
+  if (release < 600) return users;  // it has no ACLs
+  const wire::RespTree list = connection.ask({names("ACL"), "LIST"});
+  if (list.is_error()) return std::nullopt;
+  for (const wire::RespTree& line : list.elements) {
+    std::string_view rest = line.text;  // "user NAME on …"
+    base::cut_at(rest, ' ');
+    const std::string_view name = base::cut_at(rest, ' ');
+    const bool is_off = (" " + std::string(rest) + " ").find(" off ") != std::string::npos;
+    if (!is_off && users.size() < kMaxUsers) users.push_back(redis::sanitized(name));
+  }
+  return users;
+}
+
+bool lacks_commands(client::BlockingClient& connection, const redis::CommandNames& names) {
+  std::vector<std::string_view> words = {"COMMAND", "INFO"};
+  for (const std::string_view command : redis::kRenamable) words.push_back(names(command));
+  return std::ranges::any_of(connection.ask(words).elements,
+                             [](const wire::RespTree& one) { return one.elements.empty(); });
+}
+
 }  // namespace
 
-std::optional<base::Error> Survey::add(const std::string& address) {
+std::optional<base::Error> Survey::add(const std::string& address, const config::Login& login) {
   const auto has_address = [&](const SurveyedServer& one) { return one.address.text() == address; };
   if (std::ranges::any_of(servers_, has_address)) return std::nullopt;
   const auto parsed = config::parse_address(address);
@@ -61,7 +87,7 @@ std::optional<base::Error> Survey::add(const std::string& address) {
   client::BlockingClient lines(server.address, config::Protocol::kMemcached, kSurveyTimeout);
   if (!lines.ok())
     return base::Error{base::ErrorKind::kCannotConnect, address + ": " + lines.problem()};
-  if (const std::string why = look_at(server, lines); !why.empty()) {
+  if (const std::string why = look_at(server, lines, login); !why.empty()) {
     using enum base::ErrorKind;
     return base::Error{base::tells_of(why, kCannotConnect) ? kCannotConnect : kOther,
                        address + ": " + why};
@@ -90,7 +116,7 @@ std::vector<std::string> Survey::add_relatives() {
     if (server.is_replica && count(false) == 0) named.push_back(server.source);
     for (const std::string& address : named) {
       const size_t before = servers_.size();
-      auto why = add(address);
+      auto why = add(address, server.login);
       if (servers_.size() > before && servers_.back().replid != server.replid &&
           (address != server.source || server.keys != 0)) {
         servers_.pop_back();
@@ -102,7 +128,8 @@ std::vector<std::string> Survey::add_relatives() {
   return problems;
 }
 
-std::string Survey::look_at(SurveyedServer& server, client::BlockingClient& lines) {
+std::string Survey::look_at(SurveyedServer& server, client::BlockingClient& lines,
+                            const config::Login& login) {
   const std::string first = lines.exchange("PING\r\n");
   if (first == "ERROR\r\n") return look_at_memcached(lines, server);
   if (!wire::is_error(first) && !wire::tree_of(first).is_text()) {
@@ -111,7 +138,7 @@ std::string Survey::look_at(SurveyedServer& server, client::BlockingClient& line
            (server.address.tls ? "; it may want --cert and --key" : "; if it has TLS, add --tls");
   }
   client::BlockingClient connection(server.address, config::Protocol::kRedis, kSurveyTimeout);
-  std::string why = log_in(connection, wire::is_error(first, "NOAUTH"), server);
+  std::string why = log_in(connection, wire::is_error(first, "NOAUTH"), login, server);
   if (!why.empty()) return why;
   const wire::RespTree reply = connection.ask({"INFO"});
   if (!connection.ok()) return connection.problem();
@@ -119,17 +146,21 @@ std::string Survey::look_at(SurveyedServer& server, client::BlockingClient& line
   const redis::Info info(reply.text);
   static_cast<control::ServerFacts&>(server) = control::facts_in(info);
   server.version = redis::sanitized(server.version);
-  if (server.kind != ServerKind::kRedis) return {};
-  if (!options_.user.empty() && server.login.user.empty()) {
-    return "does not accept the user " + options_.user +
-           ": give its password with --password-file or QUORATE_PASSWORD, or leave out --user";
+  if (server.kind == ServerKind::kSentinel) return {};
+  if (!login.user.empty() && server.login.user.empty()) {
+    return "does not accept the user " + login.user +
+           ": give its password with --password-file or QUORATE_PASSWORD, or leave out the user";
   }
+  server.users = users_of(connection, options_.names, redis::release_in(info["redis_version"]));
+  if (server.kind != ServerKind::kRedis) return {};
+  server.may_rename_commands = lacks_commands(connection, options_.names);
   // Such a server must not be taken for an empty one.
   if (server.is_loading) return "is loading its data: try again later";
   if (!info.fields().contains("# Keyspace")) return "does not tell its keys in INFO";
   const auto watchers = connection.ask({"PUBSUB", "NUMSUB", "__sentinel__:hello"}).elements;
   server.has_sentinel = !watchers.empty() && watchers.back().integer != 0;
-  const wire::RespTree threshold = connection.ask({"CONFIG", "GET", redis::kBusyThreshold});
+  const wire::RespTree threshold =
+      connection.ask({options_.names("CONFIG"), "GET", redis::kBusyThreshold});
   server.has_low_busy_threshold =
       redis::lowered_busy_threshold_ms(threshold.text_of(redis::kBusyThreshold)) ==
       redis::kAdvisedBusyThresholdMs;
@@ -137,7 +168,7 @@ std::string Survey::look_at(SurveyedServer& server, client::BlockingClient& line
 }
 
 std::string Survey::log_in(client::BlockingClient& connection, bool is_required,
-                           SurveyedServer& server) {
+                           const config::Login& login, SurveyedServer& server) {
   const auto accepts = [&](const std::string& user, const std::string& password) {
     connection.send(client::login_request(config::Protocol::kRedis, user, password));
     if (!connection.receive_tree().is_ok()) return false;
@@ -146,9 +177,10 @@ std::string Survey::log_in(client::BlockingClient& connection, bool is_required,
   };
   const auto tries = [&](const std::string& password) {
     // A Sentinel rarely has the users of its servers.
-    return (!options_.user.empty() && accepts(options_.user, password)) ||
+    return (!login.user.empty() && accepts(login.user, password)) ||
            (is_required && accepts({}, password));
   };
+  if (!login.password.empty() && tries(login.password)) return {};
   if (std::ranges::any_of(options_.passwords, tries) || !is_required) return {};
   for (int asked = 0; asked < kMaxPasswordQuestions && connection.ok(); ++asked) {
     const auto password = options_.ask_password(
@@ -159,7 +191,9 @@ std::string Survey::log_in(client::BlockingClient& connection, bool is_required,
     return {};
   }
   if (!connection.ok()) return connection.problem();
-  return std::string(options_.passwords.empty() ? "needs a password" : "refuses the password") +
+  return std::string(options_.passwords.empty() && login.password.empty()
+                         ? "needs a password"
+                         : "refuses the password") +
          ": give it with --password-file or QUORATE_PASSWORD, and a user with --user";
 }
 

@@ -147,6 +147,51 @@ class Init(ShardsTest):
         )
         self.ok(run(QUORATE, "check", "--online", self.path("quorate.toml")))
 
+    def test_urls_give_the_login_and_tls(self):
+        ca = Authority(self.folder)
+        one = self.shard_server("--requirepass", "s@cret", tls=ca.issue(HOST))
+        other = self.shard_server("--user", "app", "on", ">right", "~*", "&*", "+@all", tls=ca.issue(HOST))
+        urls = f"rediss://:s%40cret@{one.address}/3", f"rediss://app:right@{other.address}/3"
+        self.assert_refused("the same scheme", urls[0], urls[1].replace("rediss", "redis"))
+        self.assert_refused("not trusted", *urls)
+        done = self.init(*urls, "--cacert", ca.ca)
+        self.assertIn("clients keep the /3", self.ok(done))
+        with open(self.path("quorate.toml")) as file:
+            self.assertNotRegex(file.read() + done.stdout + done.stderr, 's@cret|s%40cret|:right|"right')
+        self.ok(run(QUORATE, "check", "--online", self.path("quorate.toml")))
+        urls = [f"redis://{self.redis().address}/1" for _ in range(3)]
+        self.assertEqual(self.proposed(*urls, "--consistency", "quorum")["database"], 1)
+
+    def test_renamed_commands_reach_the_file_as_secrets(self):
+        options = "--rename-command", "CONFIG", "c-7f", "--rename-command", "ACL", "a-7f"
+        servers = [self.shard_server(*options) for _ in range(2)]
+        self.assert_refused("--rename-command", *servers)
+        self.assert_refused("Other commands need no option", *servers, "--rename-command", "KEYS k")
+        done = self.init(*servers, "--rename-command", "CONFIG c-7f", "--rename-command", "ACL a-7f")
+        with open(self.path("quorate.toml")) as file:
+            self.assertNotRegex(file.read() + self.ok(done), "-7f|unknown")
+        self.ok(run(QUORATE, "check", "--online", self.path("quorate.toml")))
+
+    def test_the_users_that_the_proxy_would_not_know_are_named(self):
+        servers = self.shard_server("--user", "shop", "on", ">1"), self.shard_server("--user", "former", "off")
+        ask(servers[1], "ACL", "SETUSER", "mail", "on", ">2")
+        self.assertIn("ACL users of the servers: mail, shop.", self.ok(self.init(*servers, "--dry-run")))
+        self.assertNotIn("ACL", self.ok(self.init(self.shard_server(), "--dry-run")))
+        ask(servers[0], "ACL", "SETUSER", "default", "-acl")
+        self.assertIn(f"users of {servers[0].address} are unknown", self.ok(self.init(servers[0], "--dry-run")))
+
+    @slow
+    def test_a_cluster_node_must_have_its_announced_address_in_its_certificate(self):
+        ca = Authority(self.folder)
+        options = "--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-port", str(free_port())
+        node = self.redis(*options, "--cluster-announce-ip", "127.0.0.1", tls=ca.issue(names=[HOST, "cache"]))
+        with Resp(node.address, tls=ca.client()) as client:
+            client.ask("CONFIG", "SET", "bind", f"{HOST} 127.0.0.1")
+            client.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+            wait_until(lambda: b"cluster_state:ok" in client.ask("CLUSTER", "INFO"), "the cluster")
+        self.assert_refused("lacks the name 127.0.0.1. Give --sni", node, "--cacert", ca.ca)
+        self.ok(self.init(node, "--cacert", ca.ca, "--sni", "cache"))
+
     def test_sentinel_is_kept_or_replaced(self):
         primary = self.full()
         replica = self.replica_of(primary)
