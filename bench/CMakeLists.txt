@@ -4,6 +4,7 @@
 #   quorum_load       SET, for `make bench NAME=quorum` (bench/quorum)
 #   commands_load     six commands for Redis, Redis Cluster and etcd, for `make bench NAME=shards`
 #   migration_load    checked GET and SET, for `make bench NAME=migration` (bench/migration)
+#   cache_load        checked reads of a cache, for `make bench NAME=warming` (bench/warming)
 #   tls_load          requests, handshakes and crowds for `make bench NAME=tls` (bench/tls)
 #   zipf_load         GET and SET of Zipf-distributed keys, for `make bench NAME=near_cache`
 add_executable(placement_bench micro/placement_bench.cpp)
@@ -19,6 +20,8 @@ add_executable(quorum_load quorum_load.cpp)
 add_executable(commands_load commands_load.cpp)
 
 add_executable(migration_load migration_load.cpp)
+
+add_executable(cache_load cache_load.cpp)
 
 add_executable(zipf_load zipf_load.cpp)
 

@@ -271,8 +271,10 @@ class Link : public Channel {
   /// Returns true if a request was answered on this connection.
   bool has_answered() const { return answered_ != 0; }
 
-  base::SlabId owner{};   ///< the session that a lent link is lent to, if any
-  UserId user = kNoUser;  ///< no client of another user gets this connection
+  base::SlabId owner{};  ///< the session that a lent link is lent to, if any
+  UserId user = kNoUser;
+  bool offers_replies = false;  ///< each reply goes to relay::Receiver::takes_reply() first
+  ///< no client of another user gets this connection
   /// A lent link is not read, because the reply to its oldest request waits for replicas.
   bool is_gated = false;
   base::ByteChain gated_reply;  ///< the last piece of that reply

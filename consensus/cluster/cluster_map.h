@@ -250,8 +250,8 @@ struct Pool {
   std::vector<SessionId> excluded_owners{};
   std::optional<Migration> migration{};
   EndedMigration last_migration{};
-  /// The epoch of the last pause of a migration or of the last fencing of a rollout, or 0. Redis
-  /// servers refuse proxies that lack it.
+  /// The epoch of the last pause of a migration or of the last fencing of a rollout, or 0. With
+  /// memcached, a migration's begin and cutover count. The servers refuse proxies that lack it.
   uint64_t migration_fence = 0;
   Orphans orphans{};
   ReleaseStage release = ReleaseStage::kManaged;

@@ -4,6 +4,8 @@
 //   BeginMigration ─► copying ◄─► paused ─ cutover ─► cleaning ───► EndMigration
 //                        └──────────┴─ CancelMigration ─► cancelling ─┘
 //
+// A memcached pool has no pause, and cuts over from `copying`.
+//
 // A migration has two rings. Clients use the one that the pool's backends define. `other` is the
 // new ring until the cutover, and the old ring afterwards.
 #pragma once

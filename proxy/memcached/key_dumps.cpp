@@ -46,7 +46,9 @@ DispatchResult KeyDumps::begin(Session& session, const wire::TextRequest& reques
     // memcached gives this error too, because it hands the connection to its crawler thread.
     return replies_.finish(session, "ERROR cannot pipeline other commands before metadump");
   }
-  const auto& nodes = relay_.pools[session.pool].plan->nodes;
+  const relay::PoolPlan& pool = *relay_.pools[session.pool].plan;
+  std::vector<cluster::BackendId> nodes = pool.nodes;
+  std::erase_if(nodes, [&pool](cluster::BackendId node) { return pool.is_off_ring(node); });
   for (const cluster::BackendId node : nodes) {
     const link::Backend& backend = relay_.backends[node];
     if (!backend.available()) return replies_.refuse(session, backend, false);

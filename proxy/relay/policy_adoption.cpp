@@ -28,10 +28,10 @@ void PolicyAdoption::adopt(const ServingPlan* former) {
     const PoolPlan* before = former != nullptr ? former->find_pool(pool->id) : nullptr;
     uint64_t& adopted = core_.pools[pool->id].adopted_epoch;
     if (before == nullptr) {
-      adopted = pool->rollout.epoch;
+      adopted = pool->epoch_to_adopt();
       continue;
     }
-    if (pool->policies != before->policies || pool->rollout.epoch != before->rollout.epoch)
+    if (pool->policies != before->policies || pool->epoch_to_adopt() != before->epoch_to_adopt())
       note_sessions(pool->id);
     if (pool->rollout.fence <= adopted) continue;
     end_old_commands(pool->id);
@@ -98,7 +98,7 @@ bool PolicyAdoption::has_finished(OldSession& old) {
   }
   // Without a cluster, no rollout waits for the commands.
   if (static_cast<int32_t>(old.end - session->slots.head()) <= 0 ||
-      core_.pools[old.pool].plan->rollout.epoch == 0) {
+      core_.pools[old.pool].plan->epoch_to_adopt() == 0) {
     return true;
   }
   if (now < old.since + kGraceOfOldCommands) return false;
@@ -114,7 +114,7 @@ void PolicyAdoption::on_time() {
   sessions_.resize(kept);
   if (kept != 0) return core_.turn.wake_in(kLookAtOldCommands);
   sessions_.shrink_to_fit();
-  core_.pools.for_each([](PoolRuntime& pool) { pool.adopted_epoch = pool.plan->rollout.epoch; });
+  core_.pools.for_each([](PoolRuntime& pool) { pool.adopted_epoch = pool.plan->epoch_to_adopt(); });
 }
 
 }  // namespace quorate::relay

@@ -1,5 +1,6 @@
 // PolicyAdoption: follows the commands that a worker has taken under key policies that were
-// replaced since. A rollout goes on when these have ended (docs/internals/rollout.md).
+// replaced since. A rollout goes on when these have ended (docs/internals/rollout.md). A migration
+// of memcached items waits in the same way for the commands of an earlier ring.
 //
 // Nothing is counted for each command: at a change, the class notes the open slots of each session.
 // If a rollout has gone on without the worker, its old commands are ended, and never sent.

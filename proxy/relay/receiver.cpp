@@ -37,6 +37,10 @@ void Receivers::finish_event() {
   }
 }
 
+bool Receivers::offer_reply(link::Link& link, const link::ReplyPiece& piece) const {
+  return std::ranges::any_of(all_, [&](Receiver* one) { return one->takes_reply(link, piece); });
+}
+
 bool Receivers::any_has_old_policies() const {
   return std::ranges::any_of(all_, [](Receiver* one) { return one->has_old_policies(); });
 }

@@ -42,6 +42,9 @@ class Receiver {
   /// Returns true if this receiver passes its replies on to clients. They then wait for replicas
   /// like other replies (replica_acks.h). Except for Joins, such a receiver must use lent links.
   virtual bool serves_clients() const { return false; }
+  /// With Link::offers_replies: returns true if this receiver has taken the link's oldest request
+  /// off the link, and answers it later with this piece.
+  virtual bool takes_reply(link::Link&, const link::ReplyPiece&) { return false; }
   /// Returns true if this receiver takes the piece, which answers no request.
   virtual bool on_push(link::Link&, const link::ReplyPiece&) { return false; }
 
@@ -124,6 +127,8 @@ class Receivers {
   }
   /// Returns false if no receiver takes the piece in on_push().
   bool offer_push(link::Link& link, const link::ReplyPiece& piece) const;
+  /// Returns false if no receiver takes the piece in takes_reply().
+  bool offer_reply(link::Link& link, const link::ReplyPiece& piece) const;
   bool any_needs(uint32_t pool) const;
   bool any_has_old_policies() const;
   size_t drop_caches() const;

@@ -30,6 +30,15 @@ std::vector<std::string> holders_only_in(const MigrationRing& ring, const Migrat
   return names;
 }
 
+bool has_items(const Pool& pool) { return pool.spec.protocol == Protocol::kMemcached; }
+
+/// A memcached pool has no pause: it cuts over while it copies.
+bool cuts_over(const Pool& pool, const SetMigrationState& change) {
+  using enum MigrationState;
+  return change.state == kCleaning &&
+         pool.migration->state == (has_items(pool) ? kCopying : kPaused);
+}
+
 void raise_epoch(ClusterMap& map, Pool& pool) { pool.migration->epoch = pool.epoch = ++map.epoch; }
 
 /// Lets `node` keep its name, its serial and so its place, and gives it the server of `holder`.
@@ -203,6 +212,7 @@ void begin_migration(ClusterMap& map, Pool& pool, const BeginMigration& change) 
   });
   raise_epoch(map, pool);
   pool.migration->id = pool.epoch;
+  if (has_items(pool)) pool.migration_fence = pool.epoch;
 }
 
 /// Runs the migration on a copy of the map. Returns an error text unless the new ring results.
@@ -352,10 +362,11 @@ Verdict check(const ClusterMap& map, const SetMigrationState& change) {
     if (migration.state != kCleaning || server_of_node(map, pool, node) == nullptr)
       return no_such("target");
   }
-  if (migration.state == kPaused && change.state == kCleaning) return check_none_joins(map, pool);
-  const bool is_allowed = migration.is_before_cutover()
-                              ? change.state == kCopying || change.state == kPaused
-                              : change.state == migration.state;
+  if (cuts_over(pool, change)) return check_none_joins(map, pool);
+  const bool is_allowed =
+      migration.is_before_cutover()
+          ? change.state == kCopying || (change.state == kPaused && !has_items(pool))
+          : change.state == migration.state;
   if (is_allowed) return std::nullopt;
   return refuse(RefusalKind::kInvalid,
                 std::string("the migration is ") + to_string(migration.state));
@@ -364,7 +375,8 @@ Verdict check(const ClusterMap& map, const SetMigrationState& change) {
 Applied carry_out(ClusterMap& map, const SetMigrationState& change) {
   Pool& pool = map.pools.at(change.pool);
   Migration& migration = *pool.migration;
-  if (migration.state == MigrationState::kPaused && change.state == MigrationState::kCleaning) {
+  const bool is_cutover = cuts_over(pool, change);
+  if (is_cutover) {
     migration.servers = change.servers;
     for (const MigrationServer& seen : change.servers) {
       const Shard* shard = shard_of(map, map.backends.at(seen.server.backend));
@@ -382,7 +394,8 @@ Applied carry_out(ClusterMap& map, const SetMigrationState& change) {
   migration.runner = change.runner;
   migration.has_copies = migration.has_copies || change.has_copies;
   raise_epoch(map, pool);
-  if (change.state == MigrationState::kPaused) pool.migration_fence = pool.epoch;
+  if (has_items(pool) ? is_cutover : change.state == MigrationState::kPaused)
+    pool.migration_fence = pool.epoch;
   return {migration.id, pool.epoch};
 }
 
@@ -476,13 +489,14 @@ const char* to_string(MigrationState state) {
 
 std::optional<std::string> why_no_migration(const ClusterMap& map, const Pool& pool) {
   const PoolSpec& spec = pool.spec;
-  if (spec.protocol != Protocol::kRedis) return "memcached cannot report changed keys";
   if (spec.is_quorum()) return "a quorum pool moves its slots";
   if (spec.on_eject != OnEject::kKeep)
     return std::string("on_eject is \"") + to_string(spec.on_eject) + '"';
   if (spec.placement.distribution == ring::Distribution::kRandom)
     return "distribution is \"random\"";
-  if (map.cluster_version < 3) return "the cluster does not use version 3 yet";
+  const ClusterVersion needed = spec.protocol == Protocol::kRedis ? 3 : 4;
+  if (map.cluster_version < needed)
+    return "the cluster does not use version " + std::to_string(needed) + " yet";
   return std::nullopt;
 }
 

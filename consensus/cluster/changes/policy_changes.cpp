@@ -123,11 +123,19 @@ std::optional<std::string> lowering_problem(const ClusterMap& map, const Pool& p
 }
 
 std::string lagging_proxies(const ClusterMap& map, const Pool& pool) {
-  const uint64_t epoch = pool.rollout.awaited_epoch();
-  return names_of_sessions(map, [epoch](const Session& one) { return one.policies_epoch < epoch; });
+  return proxies_before(map, pool.rollout.awaited_epoch());
 }
 
 }  // namespace
+
+std::string proxies_before(const ClusterMap& map, uint64_t epoch) {
+  return names_of_sessions(map, [epoch](const Session& one) { return one.policies_epoch < epoch; });
+}
+
+uint64_t awaited_epoch(const Pool& pool) {
+  const bool moves_items = pool.migration && pool.spec.protocol == Protocol::kMemcached;
+  return std::max(pool.rollout.awaited_epoch(), moves_items ? pool.migration_fence : 0);
+}
 
 bool has_lagging_proxies(const ClusterMap& map, const Pool& pool) {
   return !lagging_proxies(map, pool).empty();

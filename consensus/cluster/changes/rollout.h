@@ -14,6 +14,10 @@ inline constexpr const char* kNoRewriteOfByzantine =
 
 /// Returns true if a proxy must still send NotePolicies for the rollout.
 bool has_lagging_proxies(const ClusterMap& map, const Pool& pool);
+/// Returns the names of the first proxies that have not noted `epoch` by NotePolicies, or "".
+std::string proxies_before(const ClusterMap& map, uint64_t epoch);
+/// Returns the epoch that each proxy must note for the pool's rollout or migration, or 0.
+uint64_t awaited_epoch(const Pool& pool);
 /// Returns nullptr unless the session has named the pool among those that it serves.
 const PoolKeys* keys_of(const Session& session, PoolSerial pool);
 /// Returns a sentence that says what the rollout waits for, or nullopt if it is complete.

@@ -76,10 +76,12 @@ JobStatus MigrationWait::on_end(const std::optional<admin::MigrationReply>& last
   const int exit_code = is_done == (goal_ == Goal::kDone) ? kExitOk : kExitFailed;
   const std::string reason = last->problem.empty() ? "" : ": " + config::printable(last->problem);
   if (is_done) {
+    const bool has_paused = last->pauses != 0 || last->pause_ms != 0;
+    const std::string pause =
+        has_paused ? ", paused for " + base::format_duration_ms(last->pause_ms) : "";
     return {.exit_code = exit_code,
-            .message = fmt::format("pool {} uses the new ring ({} copied, paused for {}){}\n",
-                                   pool_, base::counted(last->keys_copied, "key"),
-                                   base::format_duration_ms(last->pause_ms), reason)};
+            .message = fmt::format("pool {} uses the new ring ({} copied{}){}\n", pool_,
+                                   base::counted(last->keys_copied, "key"), pause, reason)};
   }
   return {.exit_code = exit_code,
           .message = fmt::format("{}the migration of pool {} was cancelled{}\n",

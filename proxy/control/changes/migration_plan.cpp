@@ -32,8 +32,7 @@ bool may_change_ring(const std::string& action) {
 std::optional<std::string> why_keys_stay(const OperatorRequest& request,
                                          const cluster::ClusterMap& map,
                                          const cluster::Pool& pool) {
-  if (request.is_alone && pool.spec.protocol == cluster::Protocol::kRedis)
-    return "this proxy is in no [cluster]";
+  if (request.is_alone) return "this proxy is in no [cluster]";
   if (auto why = cluster::why_no_migration(map, pool)) return why;
   if (request.dns_pools.contains(pool.spec.name)) return "the pool takes its backends from DNS";
   const auto lacks_pool = [&](const auto& entry) {
@@ -122,13 +121,34 @@ void tell_newly_sharded(OperatorCommand& command, const cluster::BeginMigration&
       next.shards_all_keys() ? "" : "sharded "));
 }
 
+void tell_course(OperatorCommand& command, const cluster::Pool& pool,
+                 const cluster::BeginMigration& begin) {
+  if (pool.spec.protocol == cluster::Protocol::kMemcached) {
+    command.consequences.emplace_back(
+        "the new owners are warmed before they get the keys, while clients go on; a CAS token from "
+        "before the cutover may fail");
+    return;
+  }
+  command.consequences.push_back(
+      "the keys migrate while clients go on; at the end, commands wait for at most " +
+      base::format_duration_ms(begin.max_pause_ms));
+  if (begin.is_forced)
+    command.consequences.emplace_back(
+        "the keys migrate even to a server that persists less than their source");
+  if (begin.skips_saves) command.consequences.emplace_back(kRiskWithoutSaves);
+  tell_newly_sharded(command, begin);
+}
+
 /// `backend drain` and `backend ready` change the ring at once, also where other commands migrate.
 OrMessage<OperatorCommand> with_consent_to_hide(OperatorCommand command, OperatorRequest request,
                                                 const cluster::ClusterMap& map,
                                                 const cluster::Pool& pool) {
   const bool has_consent = std::exchange(request.no_migrate, false);
   const auto named = backend_named(map, request.pool, request.name);
-  if (!named.ok() || !pool.shards.empty() || why_keys_stay(request, map, pool)) return command;
+  if (!named.ok() || !pool.shards.empty() || why_keys_stay(request, map, pool) ||
+      pool.spec.protocol == cluster::Protocol::kMemcached) {
+    return command;
+  }
   const bool drains = request.action == "backend drain";
   if (named.value()->spec.spare ||
       drains == (named.value()->state == cluster::BackendState::kDraining)) {
@@ -224,14 +244,7 @@ OrMessage<OperatorCommand> with_migration(OperatorCommand command, const Operato
   settings.spec = next.spec;
   settings.spec.placement = pool->spec.placement;
   if (settings.spec != pool->spec) command.steps.emplace_back(cluster::Change(settings));
-  command.consequences.push_back(
-      "the keys migrate while clients go on; at the end, commands wait for at most " +
-      base::format_duration_ms(begin.max_pause_ms));
-  if (begin.is_forced)
-    command.consequences.emplace_back(
-        "the keys migrate even to a server that persists less than their source");
-  if (begin.skips_saves) command.consequences.emplace_back(kRiskWithoutSaves);
-  tell_newly_sharded(command, begin);
+  tell_course(command, *pool, begin);
   command.steps.emplace_back(cluster::Change(std::move(begin)));
   command.awaits = {};
   command.migrates = true;

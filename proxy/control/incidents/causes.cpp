@@ -183,7 +183,8 @@ void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
                              : "start the servers again; for each that is lost for good";
     incident.command = base::text_of(base::ErrorKind::kNeedsReplacement,
                                      {backend.address, situation.pool_options(pool.name)});
-    if (!pool.migration.fence_name.empty() && pool.shards.empty() && !pool.is_quorum())
+    const bool may_migrate = !pool.migration.fence_name.empty() || !pool.fence_item.empty();
+    if (may_migrate && pool.shards.empty() && !pool.is_quorum())
       incident.command += " --no-migrate";
   }
 }

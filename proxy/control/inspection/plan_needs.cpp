@@ -199,6 +199,7 @@ void PlanNeeds::add_step(const OperatorRequest& request, const OperatorCommand& 
   const cluster::ClusterMap begun = map_after_steps(command, before);
   const cluster::Pool& changing = begun.pools.at(pool->serial);
   if (!command.migrates || !changing.migration) return add_save_needs(needs, command, *after, next);
+  if (next.spec.protocol != cluster::Protocol::kRedis) return;  // the survey checks the servers
   add_migration_needs(needs, begun, changing, !request.skips_saves && begun.cluster_version >= 4);
   if (needs.change.after.search_server != layout_of(before, *pool).search_server)
     needs.next_search_server = needs.change.after.search_server;

@@ -38,6 +38,10 @@ enum class CopierStep : uint8_t {
   kSave,
   kRenewGuards,  ///< fits the guards in the libraries of functions to the ring in use
   kCleanUp,      ///< like kDeleteCopies, but fails as soon as an owner does not answer
+  // Only for memcached (cache_attempt.h). There, kCopyAll also lets the workers copy.
+  kStopCopies,       ///< deletes the copy mark at the targets
+  kLookForDoubts,    ///< fails after a flush since kRaiseFence, or a report since kDeleteCopies
+  kFlushIfReported,  ///< after the cutover: flushes the new owners if a source has a new report
 };
 
 struct CopierTask {

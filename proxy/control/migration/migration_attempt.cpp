@@ -57,26 +57,7 @@ bool begins_with(const auto& steps, Kind step) {
 
 MigrationAttempt::MigrationAttempt(const cluster::ClusterMap& map, const cluster::Pool& pool,
                                    cluster::SessionId session, cluster::MigrationProgress& progress)
-    : pool_(pool.serial),
-      session_(session),
-      id_(pool.migration->id),
-      routes_(std::make_shared<const MigrationRoutes>(map, pool)),
-      progress_(progress),
-      state_(pool.migration->state),
-      epoch_(pool.migration->epoch) {
-  for (size_t i = 0; i < routes_->nodes().size(); ++i) {
-    const MigrationRoutes::Node& node = routes_->nodes()[i];
-    const cluster::Backend& server = *cluster::server_of_node(map, pool, node.name);
-    const cluster::Shard* shard = cluster::shard_of(map, server);
-    // A server that is down and leaves the pool anyway keeps its copies.
-    const bool is_given_up = state_ != MigrationState::kCopying && node.is_off_ring &&
-                             !cluster::is_in_service(map, server) &&
-                             (shard == nullptr || !cluster::has_failover_target(map, *shard));
-    if (is_given_up) remark_ = server.spec.address + " was down, and may have kept its copies";
-    if (is_given_up || (state_ == MigrationState::kCancelling && !node.gets_copies)) continue;
-    servers_[i] = {.server = {.backend = server.serial},
-                   .view = shard == nullptr ? 0 : shard->view};
-  }
+    : Attempt(map, pool, session, progress) {
   // The claim follows the connections. So each later runner finds these connections, and ends them.
   steps_ = {CopierStep::kConnect, Proposal::kClaim};
   if (!mutated(MigrationMutation::kSpareOldRunners)) steps_.emplace_back(CopierStep::kFenceRunners);
@@ -133,15 +114,7 @@ void MigrationAttempt::plan_pause() {
 
 MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& map,
                                                    const cluster::Pool& pool, base::Instant now) {
-  if (is_over_ || proposal_) return {};
-  if (pool.migration->epoch > epoch_) {  // cancelled, or another runner has the migration
-    is_over_ = true;
-    return {};
-  }
-  if (auto change = change_of_servers(map, pool)) {
-    fail(std::move(*change));
-    return {};
-  }
+  if (!goes_on(map, pool)) return {};
   is_version_4_ = map.cluster_version >= 4;
   if (auto lost = lost_nodes(pool); !lost.empty()) return stop_cleanup(map, pool, std::move(lost));
   max_pause_ = std::chrono::milliseconds(pool.migration->max_pause_ms);
@@ -174,7 +147,8 @@ MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& ma
   steps_.pop_front();
   if (const auto* task = std::get_if<CopierStep>(&step)) return {.task = task_for(*task, map, now)};
   if (const auto* proposal = std::get_if<Proposal>(&step)) {
-    return {.proposal = change_for(*proposal, now)};
+    if (*proposal == Proposal::kPause) paused_at_ = now;
+    return {.proposal = propose(*proposal)};
   }
   waits_until_ = now + std::get<Wait>(step).length;
   return {};
@@ -184,32 +158,6 @@ base::Instant MigrationAttempt::deadline() const {
   if (is_over_ || proposal_) return base::kNever;
   if (state_ == MigrationState::kPaused) return paused_at_ + max_pause_;
   return waits_until_.value_or(base::kNever);
-}
-
-std::optional<std::string> MigrationAttempt::change_of_servers(const cluster::ClusterMap& map,
-                                                               const cluster::Pool& pool) const {
-  for (const auto& [index, used] : servers_) {
-    const MigrationRoutes::Node& node = routes_->nodes()[index];
-    const cluster::Backend& server = *cluster::server_of_node(map, pool, node.name);
-    const cluster::Shard* shard = cluster::shard_of(map, server);
-    const std::string& address = server.spec.address;
-    if (server.serial != used.server.backend) return address + " has become the primary";
-    if (server.state == cluster::BackendState::kEjected) return address + " is down";
-    if (server.state == cluster::BackendState::kJoining)
-      return address + " has not passed its health checks";
-    const bool has_replicas = has_shard_replicas(pool.spec.consistency);
-    if (has_replicas && (!shard->is_open() || shard->primary.run_id.empty())) {
-      return "the cluster has not opened the shard of " + address + " yet";
-    }
-    if (has_replicas && shard->lacks_copies())
-      return "the shard of " + address + " has fewer copies in sync than min_copies";
-    if (used.server.run_id.empty()) continue;
-    if (has_replicas && !used.server.run_id.starts_with(shard->primary.run_id))
-      return address + " has restarted";
-    // The same process may have been a replica meanwhile, and lost its copies in a resync.
-    if (has_replicas && shard->since > used.view) return address + " has been promoted again";
-  }
-  return std::nullopt;
 }
 
 std::vector<std::string> MigrationAttempt::lost_nodes(const cluster::Pool& pool) const {
@@ -374,38 +322,11 @@ CopierTask MigrationAttempt::task_for(CopierStep step, const cluster::ClusterMap
   return task;
 }
 
-cluster::Change MigrationAttempt::change_for(Proposal proposal, base::Instant now) {
-  proposal_ = proposal;
-  cluster::SetMigrationState change{pool_, epoch_, state_, session_};
-  switch (proposal) {
-    case Proposal::kClaim:
-    case Proposal::kNoteLoss: break;
-    case Proposal::kNoteCopies: change.has_copies = true; break;
-    case Proposal::kPause:
-      paused_at_ = now;
-      change.state = MigrationState::kPaused;
-      break;
-    case Proposal::kResume: change.state = MigrationState::kCopying; break;
-    case Proposal::kCutOver: change.state = MigrationState::kCleaning; [[fallthrough]];
-    case Proposal::kConfirm:
-      for (const auto& [node, used] : servers_) change.servers.push_back(used);
-      break;
-    case Proposal::kCancel:
-      return cluster::CancelMigration{pool_, id_, false, failure_.value_or("")};
-    case Proposal::kEnd:
-      progress_.problem = remark_.substr(0, cluster::kMaxTextBytes);
-      return cluster::EndMigration{pool_, epoch_, progress_};
-  }
-  return change;
-}
-
 void MigrationAttempt::on_result(const CopierResult& result, base::Instant now) {
   using enum CopierResult::End;
   const CopierStep step = *std::exchange(task_, std::nullopt);
   if (is_over_) return;
-  if (result.end == kImpossible && has_claimed_ && !proposal_ &&
-      (state_ == MigrationState::kCopying || state_ == MigrationState::kPaused)) {
-    failure_ = result.text.substr(0, cluster::kMaxTextBytes);
+  if (must_cancel(result)) {
     steps_ = {Proposal::kCancel};
     return;
   }
@@ -472,40 +393,14 @@ void MigrationAttempt::on_round(const CopierResult& result, base::Instant now) {
 
 void MigrationAttempt::on_outcome(const group::Outcome& outcome, base::Instant now) {
   const Proposal proposal = *std::exchange(proposal_, std::nullopt);
-  const auto* done = std::get_if<group::Done>(&outcome);
   const auto* refused = std::get_if<group::Refused>(&outcome);
   if (refused != nullptr && proposal == Proposal::kCutOver) return resume(refused->text);
-  if (done == nullptr) {
-    return fail(refused != nullptr ? "the cluster has refused a step: " + refused->text
-                                   : "the cluster has not answered in time");
-  }
-  epoch_ = done->epoch;
-  switch (proposal) {
-    case Proposal::kClaim:
-      has_claimed_ = true;
-      progress_.problem.clear();
-      if (state_ == MigrationState::kCopying) ++progress_.attempts;
-      break;
-    case Proposal::kNoteCopies:
-    case Proposal::kNoteLoss:
-    case Proposal::kConfirm: break;
-    case Proposal::kPause:
-      state_ = MigrationState::kPaused;
-      ++progress_.pauses;
-      break;
-    case Proposal::kResume:
-      state_ = MigrationState::kCopying;
-      progress_.pause_ms = rounded_up_ms(now - paused_at_);
-      next_pause_ =
-          now + std::min(std::chrono::milliseconds(1000 << std::min(failed_pauses_++, 6U)),
-                         kLongestPauseBackoff);
-      break;
-    case Proposal::kCutOver: progress_.pause_ms = rounded_up_ms(now - paused_at_); [[fallthrough]];
-    case Proposal::kCancel:
-    case Proposal::kEnd:
-      progress_.problem.clear();
-      failure_.reset();
-      is_over_ = true;
+  if (!take_outcome(proposal, outcome)) return;
+  if (proposal == Proposal::kResume || proposal == Proposal::kCutOver)
+    progress_.pause_ms = rounded_up_ms(now - paused_at_);
+  if (proposal == Proposal::kResume) {
+    next_pause_ = now + std::min(std::chrono::milliseconds(1000 << std::min(failed_pauses_++, 6U)),
+                                 kLongestPauseBackoff);
   }
 }
 
@@ -517,10 +412,6 @@ void MigrationAttempt::resume(const std::string& why, bool is_due_to_round) {
   progress_.problem = fmt::format("{} pauses have ended without a cutover within {}: {}",
                                   failed_pauses_ + 1, base::format_duration(max_pause_), why);
   if (is_due_to_round) problem_of_rounds_ = progress_.problem;
-}
-
-void MigrationAttempt::fail(std::string why) {
-  if (!std::exchange(is_over_, true)) failure_ = std::move(why);
 }
 
 }  // namespace quorate::control

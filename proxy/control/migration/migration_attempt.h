@@ -1,6 +1,5 @@
-// MigrationAttempt: the order of the steps from the first connection to the cutover, or to the end
-// of a cleanup. docs/internals/migration.md says why this order is safe. Pure; called by
-// MigrationRunner.
+// MigrationAttempt: the Attempt of a Redis pool. docs/internals/migration.md says why this order is
+// safe. Pure.
 //
 //   copying   connect · claim · fence runners · empty the targets · feed · copy all · rounds …
 //             between the rounds, the targets save
@@ -15,66 +14,30 @@
 
 #include <deque>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <variant>
 #include <vector>
 
-#include "consensus/group/output.h"
-#include "proxy/control/migration/copier_task.h"
-#include "proxy/control/migration/migration_routes.h"
+#include "proxy/control/migration/attempt.h"
 
 namespace quorate::control {
 
-class MigrationAttempt {
+class MigrationAttempt final : public Attempt {
  public:
-  struct Output {
-    std::optional<CopierTask> task{};
-    std::optional<cluster::Change> proposal{};
-  };
-
-  /// The attempt keeps `progress` up to date, so that must outlive it.
-  /// REQUIRES: `pool` belongs to `map`, and has a migration that is not paused.
   MigrationAttempt(const cluster::ClusterMap& map, const cluster::Pool& pool,
                    cluster::SessionId session, cluster::MigrationProgress& progress);
 
-  /// Returns what to do now. REQUIRES: `pool` has the same migration.
-  Output advance(const cluster::ClusterMap& map, const cluster::Pool& pool, base::Instant now);
-  void on_result(const CopierResult& result, base::Instant now);
-  void on_outcome(const group::Outcome& outcome, base::Instant now);
-  /// Returns when advance() has work without any event.
-  base::Instant deadline() const;
-
-  const std::shared_ptr<const MigrationRoutes>& routes() const { return routes_; }
-  /// Returns true if the attempt has ended, and waits for no outcome.
-  bool is_over() const { return is_over_ && !proposal_; }
-  /// Returns why the attempt has failed, or nullopt.
-  const std::optional<std::string>& failure() const { return failure_; }
-  /// Returns the client data that belongs to the problem in the progress, or "".
-  std::string client_data() const {
+  Output advance(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                 base::Instant now) override;
+  void on_result(const CopierResult& result, base::Instant now) override;
+  void on_outcome(const group::Outcome& outcome, base::Instant now) override;
+  base::Instant deadline() const override;
+  std::string client_data() const override {
     return is_version_4_ && progress_.problem == problem_of_rounds_ ? slow_key_ : "";
   }
-  /// Returns true once the map has made this attempt's session the runner.
-  bool has_claimed() const { return has_claimed_; }
-  /// Returns the newest Migration::epoch that the attempt knows.
-  uint64_t epoch() const { return epoch_; }
 
  private:
-  enum class Proposal : uint8_t {
-    kClaim,
-    kNoteCopies,
-    kPause,
-    kResume,
-    kCutOver,
-    kCancel,
-    kConfirm,
-    kNoteLoss,
-    kEnd
-  };
-  struct Wait {
-    base::Duration length;
-  };
   using Step = std::variant<CopierStep, Proposal, Wait>;
   struct Saver {
     cluster::ShardServer server;
@@ -84,9 +47,6 @@ class MigrationAttempt {
   void plan_copy(const cluster::Migration& migration);
   void plan_cleanup(const cluster::Pool& pool);
   void plan_pause();
-  /// Returns why the servers that the attempt uses are not those of the map any more, or nullopt.
-  std::optional<std::string> change_of_servers(const cluster::ClusterMap& map,
-                                               const cluster::Pool& pool) const;
   /// Returns the targets that may lack migrated keys, after the cutover.
   std::vector<std::string> lost_nodes(const cluster::Pool& pool) const;
   /// Ends the attempt. Returns the proposal that records the loss, unless the map has that record.
@@ -104,31 +64,15 @@ class MigrationAttempt {
   /// Shows in the progress which save the attempt waits for. Both may be empty.
   void show_save(const std::string& address, std::string problem);
   CopierTask task_for(CopierStep step, const cluster::ClusterMap& map, base::Instant now);
-  cluster::Change change_for(Proposal proposal, base::Instant now);
   void on_round(const CopierResult& result, base::Instant now);
   void resume(const std::string& why, bool is_due_to_round = false);
-  void fail(std::string why);
 
-  const cluster::PoolSerial pool_;
-  const cluster::SessionId session_;
-  const uint64_t id_;
-  const std::shared_ptr<const MigrationRoutes> routes_;
-  cluster::MigrationProgress& progress_;
-  cluster::MigrationState state_;
-  uint64_t epoch_;
   bool is_version_4_ = false;  // or a later one
   base::Duration max_pause_{};
-  std::map<size_t, cluster::MigrationServer> servers_;  // by node
-  std::map<size_t, uint64_t> written_epochs_;           // by node
+  std::map<size_t, uint64_t> written_epochs_;  // by node
 
   std::deque<Step> steps_;
-  std::optional<CopierStep> task_;
-  std::optional<Proposal> proposal_;
   std::optional<base::Instant> waits_until_;
-  bool has_claimed_ = false;
-  bool is_over_ = false;
-  std::optional<std::string> failure_;
-  std::string remark_;  // stays in the map after the end
 
   base::Instant task_began_{};
   base::Instant paused_at_{};

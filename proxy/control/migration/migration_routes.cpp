@@ -32,7 +32,8 @@ bool has_same_places(const cluster::MigrationRing& one, const cluster::Migration
 }  // namespace
 
 MigrationRoutes::MigrationRoutes(const cluster::ClusterMap& map, const cluster::Pool& pool)
-    : has_shards_(!pool.shards.empty()) {
+    : reserves_prefix_(!pool.shards.empty() ||
+                       pool.spec.protocol == cluster::Protocol::kMemcached) {
   const cluster::MigrationRing used = cluster::ring_of(map, pool);
   const cluster::MigrationRing& other = pool.migration->other;
   std::map<std::string, Weights> holders;
@@ -81,11 +82,12 @@ MigrationRoutes::Ring MigrationRoutes::place(const cluster::MigrationRing& ring)
 std::optional<MigrationRoutes::Route> MigrationRoutes::route_of(std::string_view key) const {
   if (redis::is_lease_sum_key(key)) return std::nullopt;
   key = redis::placing_key(key);
-  // Only in a pool with shards are clients kept from all other keys with the prefix.
-  const bool is_own = has_shards_ ? key.starts_with(cluster::kReservedKeyPrefix) &&
-                                        !key.starts_with(cluster::kCanaryPrefix)
-                                  : key == cluster::kViewKey || key == cluster::kSequenceKey ||
-                                        key == redis::kMigrationFenceKey;
+  // Only in a pool with shards or of memcached are clients kept from all other keys with the
+  // prefix.
+  const bool is_own = reserves_prefix_ ? key.starts_with(cluster::kReservedKeyPrefix) &&
+                                             !key.starts_with(cluster::kCanaryPrefix)
+                                       : key == cluster::kViewKey || key == cluster::kSequenceKey ||
+                                             key == redis::kMigrationFenceKey;
   if (is_own) return std::nullopt;
   const auto owner = used_.placement.explain(key).node;
   const auto copy = other_.placement.explain(key).node;

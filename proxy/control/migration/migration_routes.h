@@ -66,7 +66,7 @@ class MigrationRoutes {
   std::vector<Node> nodes_;
   Ring used_;
   Ring other_;
-  bool has_shards_;
+  bool reserves_prefix_;
 };
 
 /// What a node keeps on disk: the most that one of its servers keeps.

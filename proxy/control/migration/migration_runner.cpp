@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "consensus/cluster/changes/rollout.h"
+#include "proxy/control/migration/cache_attempt.h"
+#include "proxy/control/migration/migration_attempt.h"
 #include "proxy/control/mutation.h"
 
 namespace quorate::control {
@@ -56,6 +58,11 @@ std::string missing_replica(const cluster::ClusterMap& map, const cluster::Pool&
 
 bool restores_fence(const cluster::ClusterMap& map, const cluster::Pool& pool) {
   if (pool.migration_fence == 0 || pool.is_released()) return false;
+  // The runner of a memcached pool raises the fence only when each proxy knows it, too.
+  if (pool.spec.protocol == cluster::Protocol::kMemcached &&
+      (pool.migration || !pool.last_migration.is_done)) {
+    return false;
+  }
   // A rollout raises its fence only when each proxy knows it.
   return !cluster::has_lagging_proxies(map, pool) ||
          mutated(ControlMutation::kRestoreBeforeAdoption);
@@ -75,7 +82,7 @@ MigrationRunner::Output MigrationRunner::advance(const Input& input) {
   for (int tries = 0; tries < 2 && !output.task && !output.proposal; ++tries) {
     if (!attempt_ && may_begin(input)) begin_attempt(input);
     if (!attempt_) break;
-    MigrationAttempt::Output next = attempt_->advance(input.map, input.pool, input.now);
+    Attempt::Output next = attempt_->advance(input.map, input.pool, input.now);
     if (next.task && !std::exchange(has_copier_, true)) output.new_copier = attempt_->routes();
     output.task = std::move(next.task);
     output.proposal = std::move(next.proposal);
@@ -157,7 +164,11 @@ void MigrationRunner::begin_attempt(const Input& input) {
   }
   counted_ = {};
   has_failed_ = false;
-  attempt_.emplace(input.map, input.pool, input.session, progress_);
+  if (input.pool.spec.protocol == cluster::Protocol::kRedis) {
+    attempt_ = std::make_unique<MigrationAttempt>(input.map, input.pool, input.session, progress_);
+  } else {
+    attempt_ = std::make_unique<CacheAttempt>(input.map, input.pool, input.session, progress_);
+  }
 }
 
 void MigrationRunner::count(const CopierCounts& counts) {

@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "proxy/control/migration/migration_attempt.h"
+#include "proxy/control/migration/attempt.h"
 
 namespace quorate::control {
 
@@ -59,7 +59,7 @@ class MigrationRunner {
   std::optional<cluster::UpdateMigration> report(const Input& input, bool is_last);
 
   cluster::MigrationProgress progress_;
-  std::optional<MigrationAttempt> attempt_;
+  std::unique_ptr<Attempt> attempt_;
   bool has_copier_ = false;
   CopierCounts counted_;
   uint64_t known_epoch_ = 0;

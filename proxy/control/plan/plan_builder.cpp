@@ -9,6 +9,7 @@
 #include "consensus/base/error.h"
 #include "proxy/config/login.h"
 #include "proxy/control/plan/cluster_nodes.h"
+#include "proxy/control/plan/item_routes.h"
 #include "proxy/control/plan/server_plan.h"
 
 namespace quorate::control {
@@ -211,8 +212,8 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     // A quorum command needs a deadline, because replicas may never reply.
     pool.limits.request_timeout = pool.limits.wait_limit();
   }
-  const bool ignores_names =
-      agreed.spec.protocol == cluster::Protocol::kRedis && !agreed.spec.is_quorum();
+  const bool ignores_names = !agreed.spec.is_quorum() &&
+                             (is_in_cluster_ || agreed.spec.protocol == cluster::Protocol::kRedis);
   std::map<cluster::BackendSerial, cluster::BackendId> ids;
   const std::vector<const cluster::Backend*>& backends = backends_by_pool_[agreed.serial];
   std::multiset<std::string_view> addresses;
@@ -244,18 +245,20 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
   if (is_in_cluster_ && agreed.spec.protocol == cluster::Protocol::kMemcached) {
     pool.fence_item =
         std::string(memcached::kFenceItemPrefix) + cluster::fence_name_of(map, agreed);
+    pool.migration.item_fence = agreed.migration_fence;
   } else if (is_in_cluster_) {
     pool.migration = {cluster::fence_name_of(map, agreed), agreed.migration_fence, {}};
-    if (agreed.migration) pool.migration.state = agreed.migration->state;
     pool.migration.ring_changes = agreed.ring_changes;
     pool.migration.has_begun_any = agreed.migration || agreed.last_migration.id != 0;
   }
+  if (agreed.migration) pool.migration.state = agreed.migration->state;
   pool.placement = placement_of(pool.id, map, view);
   if (pool.placement.empty()) {
     add_placeholder_pool(plan, pool, from);
   } else {
     for (const cluster::Shard& shard : agreed.shards) add_shard(pool, map, shard, ids);
     if (pool.replays_deletes()) place_homes(pool, view, ids);
+    if (!pool.fence_item.empty()) pool.migration.items = item_routes_of(map, agreed, ids);
   }
   if (!agreed.spec.is_quorum()) return;
   bool has_admitted = false;

@@ -4,8 +4,8 @@
 #include <chrono>
 
 #include "consensus/cluster/changes/rollout.h"
+#include "proxy/control/memcached_waits.h"
 #include "proxy/control/mutation.h"
-#include "proxy/relay/backends/fence_lease.h"
 
 namespace quorate::control {
 
@@ -13,10 +13,6 @@ namespace {
 
 constexpr base::Duration kFenceRetry = std::chrono::milliseconds(300);
 constexpr base::Duration kFenceRefresh = std::chrono::seconds(10);
-/// The lease of the workers, and the time in which a proxy notices that it has no leader.
-constexpr base::Duration kMemcachedWait = relay::FenceLease::kLongest + std::chrono::seconds(2);
-/// A proxy without a session notes nothing. It gets this time for each state, before it is fenced.
-constexpr base::Duration kShortestState = std::chrono::milliseconds(200);
 
 /// Returns true for the leader. If the leader's file lacks the pool, it is true for all members.
 bool fences_pool(const RolloutRunner::Input& input, const cluster::Pool& pool) {
@@ -72,7 +68,7 @@ RolloutRunner::Output RolloutRunner::step(const Input& input) {
     Attempt& attempt = attempts_[serial];
     if (const std::pair state(rollout.epoch, rollout.fencing_epoch); attempt.state != state) {
       attempt.state = state;
-      attempt.not_before = input.now + kShortestState;
+      attempt.not_before = input.now + kTimeWithoutSession;
     }
     if (input.now < attempt.not_before) continue;
     if (rollout.state == cluster::RolloutState::kAdopting) {
@@ -102,7 +98,7 @@ base::Instant RolloutRunner::advance(const Input& input, const cluster::Pool& po
   const std::string text = problem.value_or("").substr(0, cluster::kMaxTextBytes);
   const bool has_leases =
       pool.spec.protocol != cluster::Protocol::kRedis && !mutated(ControlMutation::kSkipLeaseWait);
-  if (!problem && (!has_leases || input.now >= attempt.ended + kMemcachedWait)) {
+  if (!problem && (!has_leases || input.now >= attempt.ended + kMemcachedLeaseWait)) {
     output.proposals.push_back({pool.serial, pool.rollout.epoch, cluster::RolloutState::kComplete});
   } else if (text.empty() != pool.rollout.problem.empty() ||
              (text != pool.rollout.problem && input.now >= reported_at_ + kFenceRefresh)) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "proxy/control/memcached_waits.h"
 #include "proxy/memcached/shards/mutation.h"
 
 namespace quorate::control {
@@ -20,9 +21,6 @@ constexpr base::Duration kBetweenOrders = std::chrono::milliseconds(200);
 constexpr base::Duration kTimeToCommit = std::chrono::seconds(1);
 /// A proxy that does not know a view after this time has no leader.
 constexpr base::Duration kTimeToLearn = std::chrono::seconds(2);
-/// Copies that began before the fence have ended or were deleted after this time. A primary that
-/// still serves can wait for that.
-constexpr base::Duration kTimeForCopies = std::chrono::milliseconds(500);
 /// A proxy that has reported a replica this lately may still not reach it.
 constexpr base::Duration kTimeOfDoubt = std::chrono::seconds(3);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "consensus/base/release.h"
+#include "proxy/memcached/shards/write_of.h"
 
 namespace quorate::memcached {
 
@@ -15,84 +16,27 @@ constexpr size_t kBytesOfOpenWrite = 96;
 constexpr uint32_t kReadsPerSample = 64;
 /// A replica gets two deletes and a copy for each write that a client may queue at the primary.
 constexpr double kQueueMultiple = 4;
+/// In Pending::opcode, beside the Purpose: the request belongs to a MigrationInvalidator.
+constexpr uint16_t kOfMigration = 0x100;
+/// A larger reply to a write has a value, and does not wait.
+constexpr size_t kLongestWaitingReply = limits::kKiB;
 
 Tag tag_of(const link::Pending& pending) {
-  return {static_cast<Purpose>(pending.opcode), pending.owner.place, pending.slot};
-}
-
-// What a client's request may change at a memcached server, as far as replicas must know it. A new
-// lifetime is a change, too: a replica must not keep an item longer than the primary does.
-
-/// Returns nullopt if the request changes no item. REQUIRES: the request has at most one key.
-std::optional<Write> write_of(const wire::TextRequest& request) {
-  using enum wire::TextVerb;
-  const auto has_flag = [&](std::string_view letters) {
-    return std::any_of(request.words.begin() + 1, request.words.end(), [&](std::string_view word) {
-      return letters.find(word.front()) != std::string_view::npos;
-    });
-  };
-  const auto of_key = [&](Write::Kind kind, bool tells_size = false) {
-    Write write{.kind = kind, .key = std::string(request.key())};
-    if (tells_size) write.size = static_cast<size_t>(request.value_size);
-    return write;
-  };
-  switch (request.verb) {
-    case kSet:
-    case kReplace:
-    case kCas: return of_key(Write::Kind::kChange, true);
-    case kAdd:  // a refused add leaves a value of any size
-    case kAppend:
-    case kPrepend:
-    case kIncr:
-    case kDecr:
-    case kTouch:
-    case kGat:
-    case kGats:
-    case kMetaArithmetic: return of_key(Write::Kind::kChange);
-    case kDelete:
-    case kMetaDelete: return of_key(Write::Kind::kRemove);
-    case kMetaSet: return of_key(Write::Kind::kChange, !has_flag("MIC"));
-    case kMetaGet:
-      // T sets a lifetime, N creates the item, and R hands out the right to recache it.
-      if (request.has_foreign_flag || has_flag("TNR")) return of_key(Write::Kind::kChange);
-      return std::nullopt;
-    case kFlushAll:
-      return Write{.kind = Write::Kind::kFlush, .delay = request.has_exptime ? request.exptime : 0};
-    default: return std::nullopt;
-  }
-}
-
-std::optional<Write> write_of(const wire::BinaryRequest& request) {
-  using enum wire::BinaryOpcode;
-  Write write{.kind = Write::Kind::kChange, .key = std::string(request.key)};
-  switch (request.loud) {
-    case kSet:
-    case kReplace: write.size = static_cast<size_t>(request.value_size); return write;
-    case kAdd:
-    case kAppend:
-    case kPrepend:
-    case kIncrement:
-    case kDecrement:
-    case kTouch:
-    case kGat:
-    case kGatK: return write;
-    case kDelete: write.kind = Write::Kind::kRemove; return write;
-    case kFlush:
-      write.kind = Write::Kind::kFlush;
-      for (const char byte : request.extras.substr(0, 4)) {
-        write.delay = write.delay << 8 | static_cast<unsigned char>(byte);
-      }
-      return write;
-    default: return std::nullopt;
-  }
+  return {static_cast<Purpose>(pending.opcode & ~kOfMigration), pending.owner.place, pending.slot};
 }
 
 }  // namespace
 
 // --- the plan ---
 
+void CacheReplicas::on_keys_moved(uint32_t pool) {
+  // A client's next command at the new owner must not overtake its write at the old one.
+  if (migrations_.contains(pool)) relay_.clients.on_keys_moved(pool);
+}
+
 void CacheReplicas::on_plan() {
   adopt_shards();
+  adopt_migrations();
   // A silent server that is no longer primary would keep its clients until their timeouts.
   std::vector<link::Link*> links;
   for (cluster::BackendId id = 0; id < servers_.size(); ++id) {
@@ -150,6 +94,38 @@ void CacheReplicas::adopt_shards() {
   });
 }
 
+void CacheReplicas::adopt_migrations() {
+  const relay::ServingPlan& plan = relay_.pools.plan();
+  for (const auto& pool : plan.pools) {
+    if (pool != nullptr && pool->migration.items != nullptr && !migrations_.contains(pool->id))
+      migrations_.try_emplace(pool->id, relay_.random.next());
+  }
+  std::erase_if(migrations_, [&](const auto& one) { return plan.find_pool(one.first) == nullptr; });
+  for (auto& [id, migration] : migrations_) {
+    const relay::PoolPlan& pool = *plan.pools[id];
+    MigrationInvalidator::Config config{
+        .routes = pool.migration.items,
+        .servers = {},
+        .max_bytes = relay_.memory.share(kCopiesDivisor) / migrations_.size()};
+    for (const cluster::BackendId node : pool.nodes)
+      config.servers.push_back(server_of(node, true));
+    migration.invalidator.adopt(config, relay_.turn.now());
+    carry_out(migration);
+  }
+  drop_idle_migrations();
+}
+
+void CacheReplicas::drop_idle_migrations() {
+  std::erase_if(migrations_, [](const auto& one) { return one.second.invalidator.is_idle(); });
+  are_used_ = !shards_.empty() || !migrations_.empty();
+}
+
+CacheReplicas::Migration* CacheReplicas::migration_of(cluster::BackendId server) {
+  if (migrations_.empty()) return nullptr;
+  const auto found = migrations_.find(relay_.backends[server].pool());
+  return found != migrations_.end() ? &found->second : nullptr;
+}
+
 CacheServer CacheReplicas::server_of(cluster::BackendId id, bool counts) const {
   return {id, relay_.backends.plan_of(id).serial,
           servers_[id].command_set.value_or(CommandSet::kMeta), counts};
@@ -169,17 +145,20 @@ void CacheReplicas::on_backend_ready(link::Backend& backend, const link::Link& l
   } else if (!command_set && !relay_.backends.plan_of(id).password.empty()) {
     command_set = CommandSet::kBinary;
   }
-  if (command_set.value_or(CommandSet::kMeta) != before.value_or(CommandSet::kMeta)) adopt_shards();
-  if (ShardInvalidator* shard = shard_of(id)) {
-    shard->on_connected(id, relay_.turn.now());
-    carry_out(*shard);
+  if (command_set.value_or(CommandSet::kMeta) != before.value_or(CommandSet::kMeta)) {
+    adopt_shards();
+    adopt_migrations();
   }
+  if (ShardInvalidator* shard = shard_of(id)) shard->on_connected(id, relay_.turn.now());
+  if (Migration* migration = migration_of(id))
+    migration->invalidator.on_connected(id, relay_.turn.now());
+  carry_out(id);
 }
 
 // --- clients' commands ---
 
 void CacheReplicas::on_request(link::Link& link, const wire::TextRequest& request) {
-  if (shard_of(link.backend()) != nullptr) {
+  if (has_copies(link.backend())) {
     if (auto write = write_of(request)) return on_write(link, std::move(*write));
   }
   const bool is_sample =
@@ -189,7 +168,7 @@ void CacheReplicas::on_request(link::Link& link, const wire::TextRequest& reques
 
 void CacheReplicas::on_request(link::Link& link, const wire::BinaryRequest& request) {
   if (until_sample_ == 0) return sample(link, request.key);
-  if (shard_of(link.backend()) == nullptr) return;
+  if (!has_copies(link.backend())) return;
   if (auto write = write_of(request)) on_write(link, std::move(*write));
 }
 
@@ -208,10 +187,16 @@ void CacheReplicas::sample(const link::Link& link, std::string_view key) {
 
 void CacheReplicas::on_write(link::Link& link, Write write) {
   ShardInvalidator* shard = shard_of(link.backend());
-  if (shard == nullptr) return;
+  Migration* migration = migration_of(link.backend());
+  const bool migrates = migration != nullptr && migration->invalidator.concerns(write);
+  if (shard == nullptr && !migrates) return;
   const uint32_t place = link.pushed();
-  shard->on_sent(write, link.backend(), relay_.turn.now());
-  carry_out(*shard);
+  if (shard != nullptr) shard->on_sent(write, link.backend(), relay_.turn.now());
+  if (migrates) {
+    migration->invalidator.on_sent(write, link.backend());
+    link.offers_replies = true;
+  }
+  carry_out(link.backend());
   auto open = std::ranges::find(open_, link.opening(), &OpenWrites::opening);
   if (open == open_.end()) open = open_.insert(open, {link.backend(), &link, link.opening()});
   relay_.receivers.call_after_event(*this);
@@ -243,46 +228,78 @@ void CacheReplicas::look_at(OpenWrites& open) {
     open.opening = link->opening();
     for (auto& [place, write] : open.writes) place = link->pushed();
   }
-  ShardInvalidator* shard = shard_of(open.server);
   const size_t before = open.writes.size();
-  for (; !open.writes.empty(); open.writes.pop_front()) {
-    const auto& [place, write] = open.writes.front();
-    if (link != nullptr && static_cast<int32_t>(link->popped() - place) < 0) break;
-    open_bytes_ -= kBytesOfOpenWrite + write.key.size();
-    if (shard != nullptr) shard->on_ended(write, open.server, relay_.turn.now());
+  while (!open.writes.empty() &&
+         (link == nullptr || static_cast<int32_t>(link->popped() - open.writes.front().first) >= 0))
+    end_write(open);
+  if (open.writes.size() != before) carry_out(open.server);
+}
+
+MigrationInvalidator::Ticket CacheReplicas::end_write(OpenWrites& open) {
+  const Write write = std::move(open.writes.front().second);
+  open.writes.pop_front();
+  open_bytes_ -= kBytesOfOpenWrite + write.key.size();
+  const base::Instant now = relay_.turn.now();
+  if (ShardInvalidator* shard = shard_of(open.server)) shard->on_ended(write, open.server, now);
+  Migration* migration = migration_of(open.server);
+  return migration != nullptr ? migration->invalidator.on_ended(write, open.server, now) : 0;
+}
+
+bool CacheReplicas::takes_reply(link::Link& link, const link::ReplyPiece& piece) {
+  const auto open = std::ranges::find(open_, link.opening(), &OpenWrites::opening);
+  if (open != open_.end()) look_at(*open);
+  link.offers_replies = open != open_.end() && !open->writes.empty();
+  if (!link.offers_replies || open->writes.front().first != link.popped() + 1) return false;
+  Migration* migration = migration_of(open->server);
+  if (migration == nullptr || !migration->invalidator.concerns(open->writes.front().second) ||
+      piece.size > kLongestWaitingReply || !relay_.delivery.may_answer_later(link, piece)) {
+    return false;
   }
-  if (shard != nullptr && open.writes.size() != before) carry_out(*shard);
+  const MigrationInvalidator::Ticket ticket = end_write(*open);
+  if (ticket != 0) {
+    migration->replies[ticket] = {link.pendings().front(), std::string(piece.view())};
+    relay_.delivery.take_off(link);
+  }
+  carry_out(open->server);
+  return ticket != 0;
 }
 
 // --- own requests ---
 
 void CacheReplicas::on_reply(link::Link& link, link::Pending& pending,
                              const link::ReplyPiece& piece) {
-  if (piece.whole()) return end_request(link.backend(), pending, piece.view());
-  const std::pair key(link.backend(), pending.owner.place);
+  const cluster::BackendId server = link.backend();
+  if (piece.whole()) {
+    end_request(server, pending, piece.view());
+    return carry_out(server);
+  }
+  const std::pair key(server, pending.owner.place);
   std::string& reply = pieces_[key];
   if (piece.first) reply.clear();
   // The rest of a value that is too large for a copy is dropped.
   if (reply.size() < CacheWarmer::kLargestValue + limits::kKiB) reply.append(piece.view());
-  if (piece.last) end_request(link.backend(), pending, pieces_.extract(key).mapped());
+  if (!piece.last) return;
+  end_request(server, pending, pieces_.extract(key).mapped());
+  carry_out(server);
 }
 
 void CacheReplicas::on_no_reply(link::Backend& backend, const link::Pending& pending,
                                 relay::RequestEnd) {
   pieces_.erase({backend.number(), pending.owner.place});
-  ShardInvalidator* shard = shard_of(backend.number());
-  if (shard == nullptr) return;
-  shard->on_reply(tag_of(pending), {}, relay_.turn.now(), relay_.turn.wall_time());
+  end_request(backend.number(), pending, {});
   // The link is being closed, and takes no request now.
   relay_.turn.wake_at(relay_.turn.now());
 }
 
 void CacheReplicas::end_request(cluster::BackendId server, const link::Pending& pending,
                                 std::string_view reply) {
-  ShardInvalidator* shard = shard_of(server);
-  if (shard == nullptr) return;
-  shard->on_reply(tag_of(pending), reply, relay_.turn.now(), relay_.turn.wall_time());
-  carry_out(*shard);
+  const base::Instant now = relay_.turn.now();
+  if ((pending.opcode & kOfMigration) != 0) {
+    if (Migration* migration = migration_of(server))
+      migration->invalidator.on_reply(tag_of(pending), reply, now, relay_.turn.wall_time());
+  } else if (ShardInvalidator* shard = shard_of(server)) {
+    shard->on_reply(tag_of(pending), reply, now, relay_.turn.wall_time());
+  }
 }
 
 void CacheReplicas::on_time() {
@@ -290,32 +307,58 @@ void CacheReplicas::on_time() {
     shard->on_time(relay_.turn.now());
     carry_out(*shard);
   }
+  for (auto& [pool, migration] : migrations_) {
+    migration.invalidator.on_time(relay_.turn.now());
+    carry_out(migration);
+  }
+  drop_idle_migrations();
 }
 
-void CacheReplicas::carry_out(ShardInvalidator& shard) {
+void CacheReplicas::carry_out(cluster::BackendId server) {
+  if (ShardInvalidator* shard = shard_of(server)) carry_out(*shard);
+  if (Migration* migration = migration_of(server)) carry_out(*migration);
+}
+
+void CacheReplicas::carry_out(ShardInvalidator& shard) { send_requests(shard, 0); }
+
+void CacheReplicas::carry_out(Migration& migration) {
+  send_requests(migration.invalidator, kOfMigration);
+  for (const auto& [ticket, server, write] : std::exchange(migration.invalidator.ended(), {})) {
+    if (ShardInvalidator* shard = shard_of(server)) {
+      shard->on_ended(write, server, relay_.turn.now());
+      carry_out(*shard);
+    }
+    if (auto waiting = migration.replies.extract(ticket))
+      relay_.delivery.answer_later(waiting.mapped().pending, waiting.mapped().bytes);
+  }
+}
+
+template <class Invalidator>
+void CacheReplicas::send_requests(Invalidator& invalidator, uint16_t kind) {
   const base::Instant now = relay_.turn.now();
   // A request that cannot be sent ends at once, which may bring further requests.
-  while (!shard.out().requests.empty()) {
-    std::swap(sending_, shard.out());
+  while (!invalidator.out().requests.empty()) {
+    std::swap(sending_, invalidator.out());
     size_t begin = 0;
     for (const Outbox::Request& request : sending_.requests) {
       const std::string_view bytes(sending_.bytes.data() + begin, request.end - begin);
       begin = request.end;
       if (link::Link* link = link_for(request)) {
-        relay_.requests.send(*link, bytes, *this,
-                             {.owner = {.place = request.tag.owner},
-                              .slot = request.tag.item,
-                              .arrival = now,
-                              .opcode = static_cast<uint16_t>(request.tag.purpose)});
+        relay_.requests.send(
+            *link, bytes, *this,
+            {.owner = {.place = request.tag.owner},
+             .slot = request.tag.item,
+             .arrival = now,
+             .opcode = static_cast<uint16_t>(static_cast<uint16_t>(request.tag.purpose) | kind)});
       } else {
-        shard.on_reply(request.tag, {}, now, relay_.turn.wall_time());
+        invalidator.on_reply(request.tag, {}, now, relay_.turn.wall_time());
       }
     }
     sending_.requests.clear();
     sending_.bytes.clear();
     if (sending_.bytes.capacity() > limits::kReadBytes) base::release(sending_.bytes);
   }
-  relay_.turn.wake_at(shard.next_deadline());
+  relay_.turn.wake_at(invalidator.next_deadline());
 }
 
 link::Link* CacheReplicas::link_for(const Outbox::Request& request) {

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "consensus/base/text.h"
-#include "proxy/memcached/shards/marks.h"
 #include "proxy/memcached/shards/mutation.h"
 
 namespace quorate::memcached {
@@ -61,6 +60,7 @@ void CacheWarmer::on_time(base::Instant now) {
 
 void CacheWarmer::abandon(base::Instant now) {
   if (step_ == Step::kNone) return;
+  ++abandoned_;
   for (Item& item : batch_) {
     if (!item.is_open) continue;
     if (step_ >= Step::kStore && !mutated(Mutation::kLeaveUnchecked)) undo(item);
@@ -144,6 +144,7 @@ void CacheWarmer::confirm(base::WallTime wall) {
     out_.bytes.append("\r\n");
     if (!touches) out_.bytes.append(item.value).append("\r\n");
     send(route_.replica, Purpose::kLast);
+    ++confirmed_;
   }
 }
 
@@ -231,7 +232,7 @@ void CacheWarmer::look(const Item& item, std::string_view flags) {
 }
 
 void CacheWarmer::ask_for_term() {
-  append_get(out_.bytes, route_.replica.command_set, kTermMark);
+  append_get(out_.bytes, route_.replica.command_set, route_.mark);
   send(route_.replica, Purpose::kTerm);
 }
 

@@ -12,7 +12,8 @@
 //
 // Invariants: a copy outlives 3 s only after its check; a copy never outlives its original; a copy
 // replaces no item; the replica shows the term mark (marks.h) before and after the store, so
-// nothing from a former primary is confirmed. The class does no I/O. ShardInvalidator owns it.
+// nothing from a former primary is confirmed. The class does no I/O. In a migration, the source
+// stands for the primary, and the target for the replica.
 #pragma once
 
 #include <chrono>
@@ -24,6 +25,7 @@
 
 #include "consensus/base/time.h"
 #include "proxy/memcached/shards/copy_queue.h"
+#include "proxy/memcached/shards/marks.h"
 #include "proxy/memcached/shards/outbox.h"
 
 namespace quorate::memcached {
@@ -39,6 +41,7 @@ class CacheWarmer {
     CacheServer primary;
     CacheServer replica;
     uint32_t since = 0;
+    std::string_view mark = kTermMark;  ///< the item that must have the value `since` at `replica`
 
     bool operator==(const Route&) const = default;
   };
@@ -60,6 +63,12 @@ class CacheWarmer {
   void abandon(base::Instant now);
   void on_time(base::Instant now);
   base::Instant next_deadline() const;
+
+  size_t queued() const { return queue_.size(); }
+  /// Returns how many copies were sent with their real lifetime.
+  uint64_t confirmed() const { return confirmed_; }
+  /// Returns how many batches have ended early.
+  uint64_t abandoned() const { return abandoned_; }
 
  private:
   enum class Step : uint8_t { kNone, kMeasure, kRead, kStore, kCheck };
@@ -102,6 +111,8 @@ class CacheWarmer {
   uint32_t unanswered_ = 0;  // no step and no batch begins before this is 0
   size_t held_ = 0;          // the bytes of the batch's values
   uint32_t looks_ = 0;
+  uint64_t confirmed_ = 0;
+  uint64_t abandoned_ = 0;
   base::Instant due_{};  // the end of the step's time, or the start of the next batch
 };
 

@@ -24,12 +24,15 @@ class CopyQueue {
   size_t size() const { return order_.size(); }
   bool empty() const { return order_.empty(); }
 
-  void add(std::string_view key, std::optional<size_t> value_size) {
+  /// Returns false if a key was dropped.
+  bool add(std::string_view key, std::optional<size_t> value_size) {
     const auto [entry, is_new] = sizes_.insert_or_assign(std::string(key), value_size);
-    if (!is_new) return;
+    if (!is_new) return true;
     order_.push_back(&entry->first);
     bytes_ += key.size() + kBytesOfEntry;
+    const size_t count = order_.size();
     while (order_.size() > kMaxKeys || bytes_ > max_bytes_) take();
+    return order_.size() == count;
   }
 
   /// REQUIRES: !empty().

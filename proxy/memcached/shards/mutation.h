@@ -30,6 +30,14 @@ enum class Mutation : uint8_t {
   kPromoteWithoutFlush,
   kPromoteWithoutFence,
   kIgnoreRestart,
+  // Migrations.
+  kReplyAtOnce,
+  kOweNothing,
+  kNoMigrationReport,
+  kKeepOldItems,
+  kSkipLeaseWait,
+  kCutOverAmidCopies,
+  kIgnoreLateReport,
   kEnd,
 };
 

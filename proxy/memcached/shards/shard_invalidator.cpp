@@ -16,6 +16,20 @@ constexpr base::Duration kMaintenanceInterval = std::chrono::milliseconds(100);
 
 }  // namespace
 
+void append_forget(Outbox& out, CacheServer server, const Write& write, Tag tag) {
+  if (write.kind == Write::Kind::kFlush) {
+    append_flush(out.bytes, server.command_set, write.delay);
+  } else {
+    // Only the binary protocol can name every key.
+    if (server.command_set == CommandSet::kText ? !is_plain_key(write.key)
+                                                : !has_meta_form(write.key)) {
+      server.command_set = CommandSet::kBinary;
+    }
+    append_delete(out.bytes, server.command_set, write.key);
+  }
+  out.close(server, tag);
+}
+
 void ShardInvalidator::adopt(const Config& config, base::Instant now) {
   std::vector<Server> before = std::exchange(servers_, {});
   const auto add_server = [&](const CacheServer& node) {
@@ -76,18 +90,7 @@ void ShardInvalidator::forget(const Write& write, cluster::BackendId except, bas
   if (write.kind == Write::Kind::kFlush && mutated(Mutation::kFlushNotSent)) return;
   for (Server& server : servers_) {
     if (server.node.id == except) continue;
-    CacheServer to = server.node;
-    if (write.kind == Write::Kind::kFlush) {
-      append_flush(out_.bytes, to.command_set, write.delay);
-    } else {
-      // Only the binary protocol can name every key.
-      if (to.command_set == CommandSet::kText ? !is_plain_key(write.key)
-                                              : !has_meta_form(write.key)) {
-        to.command_set = CommandSet::kBinary;
-      }
-      append_delete(out_.bytes, to.command_set, write.key);
-    }
-    out_.close(to, {Purpose::kForget, server.number});
+    append_forget(out_, server.node, write, {Purpose::kForget, server.number});
     if (server.unanswered++ == 0) server.silent_since = now;
     server.has_new_requests = !mutated(Mutation::kIgnoreSilence);
   }

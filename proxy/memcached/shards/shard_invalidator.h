@@ -40,6 +40,9 @@ struct Write {
   int64_t delay = 0;             ///< kFlush: as the client gave it
 };
 
+/// Adds the delete or the flush that makes `server` forget what the write has replaced.
+void append_forget(Outbox& out, CacheServer server, const Write& write, Tag tag);
+
 class ShardInvalidator {
  public:
   /// A server that owes an answer and is silent for this long counts as having missed the write.

@@ -31,6 +31,28 @@ bool Delivery::diverts(Link& link, const Pending& pending, Session& session,
          dialects_.of(session).repeat(session, link, pending, piece.view());
 }
 
+bool Delivery::may_answer_later(const Link& link, const ReplyPiece& piece) {
+  const Pending& pending = link.pendings().front();
+  if (!piece.whole() || pending.kind != PendingKind::kClient || !pending.is_write) return false;
+  const Session* session = clients_.find_live(pending.owner);
+  return session != nullptr && !session->uploads_to(link);
+}
+
+void Delivery::take_off(Link& link) {
+  const Pending& pending = link.pendings().front();
+  Session& session = *clients_.find_live(pending.owner);
+  SyncMarkers::note_answered(link, pending.owner);
+  Tracer& tracer = output_.tracer();
+  if (tracer.is_due(session) && tracer.may_be_logged(session, pending))
+    tracer.recover_front(session, link);
+  finish_request(link);
+}
+
+void Delivery::answer_later(Pending& pending, std::string& reply) {
+  if (Session* session = clients_.find_live(pending.owner))
+    fill_shaped(*session, pending, {reply.data(), reply.size(), true, true});
+}
+
 void Delivery::complete(const Pending& pending, std::string_view piece, bool is_whole) {
   if (pending.kind != PendingKind::kClient)
     return joins_.answer_fragment(pending.owner, pending.slot, piece);

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "proxy/relay/backends/backends.h"
 #include "proxy/relay/backends/lent_links.h"
@@ -58,6 +59,12 @@ class Delivery : DeliveryDependencies {
                const link::ReplyPiece& piece);
   /// Delivers the last piece of the reply to a command that has left its link, after diverts().
   void complete(const link::Pending& pending, std::string_view piece, bool is_whole);
+  /// Returns true if `piece` is the whole reply to a client's write, and may wait off its link.
+  bool may_answer_later(const link::Link& link, const link::ReplyPiece& piece);
+  /// Finishes the link's oldest request, and leaves its slot open. REQUIRES: may_answer_later().
+  void take_off(link::Link& link);
+  /// Fills the slot that take_off() has left open. The dialect may change `reply`.
+  void answer_later(link::Pending& pending, std::string& reply);
   /// Counts the link's oldest request as answered, and removes it. The link may be closed
   /// afterwards.
   void finish_request(link::Link& link);

@@ -52,7 +52,8 @@ void LinkReader::resume(Link& link) {
       return closer_.give_up(link);  // nobody knows which requests the error stands for
     }
   }
-  if (link.redis.follows_redirects || link.redis.awaits_acks) [[unlikely]] {
+  if (link.redis.follows_redirects || link.redis.awaits_acks || link.offers_replies) [[unlikely]] {
+    if (link.offers_replies && receivers_.offer_reply(link, piece)) return;
     // An earlier request of the client may be held: it was redirected, or its ack round was lost.
     if (!held_.empty() && hold_if_overtaking(link, piece)) return;
     if (link.redis.awaits_acks && acks_.takes(link, piece)) return;

@@ -222,7 +222,9 @@ void KeptDeletes::move_purges(const Plan& plan, cluster::BackendId id, Server& s
     return std::ranges::count(homes_of(of), one) != 0;
   };
   // A migration may have copied the old values to any server. A new primary has them, too.
-  const bool has_migrated = before.migration.is_paused() && !pool.migration.is_paused();
+  const bool has_migrated =
+      (before.migration.is_paused() && !pool.migration.is_paused()) ||
+      (before.migration.items && before.migration.state != pool.migration.state);
   const bool has_left = is_home(before, id) && !is_home(pool, id);
   bool has_moved = false;
   for (const cluster::BackendId home : homes_of(pool)) {

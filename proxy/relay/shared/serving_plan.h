@@ -35,6 +35,8 @@
 
 namespace quorate::relay {
 
+struct ItemRoutes;
+
 struct BackendPlan {
   cluster::BackendId id{};
   uint32_t reuses = 0;  ///< how often the pool has given this id to another backend
@@ -147,6 +149,9 @@ struct MigrationPlan {
   std::optional<cluster::MigrationState> state;  ///< set while a migration runs
   bool has_begun_any = false;                    ///< a migration runs or has run
   uint64_t ring_changes = 0;                     ///< Pool::ring_changes
+  /// memcached: the two rings, while the writes of migrating keys concern both owners.
+  std::shared_ptr<const ItemRoutes> items{};
+  uint64_t item_fence = 0;  ///< memcached: Pool::migration_fence, which `fence_item` may show
 
   bool is_paused() const { return state == cluster::MigrationState::kPaused; }
   /// Returns true if the servers may have the key of the fence.
@@ -231,12 +236,14 @@ struct PoolPlan {
   std::vector<UnencryptedPrefix> unencrypted_prefixes;  ///< empty unless one refuses writes
   std::vector<std::string> kept_prefixes;  ///< `policies` has a higher stage for these than the map
   std::vector<RoutedPrefix> routed_prefixes;  ///< empty unless one is untrusted
-  std::string fence_item;  ///< memcached in a cluster: the key whose value is Rollout::fence
+  std::string fence_item;  ///< memcached in a cluster: the key whose value is the fence
 
   Presence presence = Presence::kServed;
   uint64_t exit = 0;              ///< unless kServed: a new number for each change of `presence`
   base::Duration exit_timeout{};  ///< unless kServed: the time that the clients have to finish
 
+  /// Returns the newest fence that a worker passes, once its older commands have ended.
+  uint64_t epoch_to_adopt() const { return std::max(rollout.epoch, migration.item_fence); }
   bool has_policies() const { return has_codec() || replays_deletes() || has_near_cache(); }
   /// Returns true if the deletes that a server misses are kept: all, or those of keys with leases.
   bool replays_deletes() const {

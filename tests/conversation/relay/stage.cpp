@@ -8,6 +8,7 @@
 #include "proxy/redis/blocking/pop_queues.h"
 #include "proxy/redis/dialect.h"
 #include "proxy/redis/quorum/quorum_links.h"
+#include "proxy/relay/shared/item_routes.h"
 #include "tests/conversation/relay/exit_words.h"
 #include "tests/conversation/relay/stats_words.h"
 
@@ -50,6 +51,20 @@ uint64_t size_of(std::string_view text) {
 }
 
 bool is_number(std::string_view text) { return base::parse_integer<uint64_t>(text).has_value(); }
+
+/// Returns the routes of a migration that adds the last backend, or nullptr if none runs.
+std::shared_ptr<const relay::ItemRoutes> item_routes(
+    const relay::PoolPlan& settings, std::vector<simulation::BackendSpec> backends) {
+  if (!settings.migration.state) return nullptr;
+  const auto ring = [&](bool has_last) {
+    backends.back().on_ring = has_last;
+    const auto pool = simulation::make_plan(settings, backends)->pools[0];
+    return relay::ItemRoutes::Ring{pool->placement,
+                                   {pool->nodes.begin(), pool->nodes.end() - (has_last ? 0 : 1)}};
+  };
+  return std::make_shared<const relay::ItemRoutes>(relay::ItemRoutes{
+      ring(false), ring(true), settings.migration.state == cluster::MigrationState::kCleaning});
+}
 
 }  // namespace
 
@@ -318,7 +333,7 @@ void Stage::set_reads(std::string_view from) {
 void Stage::set_migration(std::string_view state) {
   using enum cluster::MigrationState;
   relay::MigrationPlan& migration = settings_.migration;
-  migration.fence_name = "p";
+  if (settings_.protocol == cluster::Protocol::kRedis) migration.fence_name = "p";
   migration.state.reset();
   if (state != "none")
     migration.state = state == "copying" ? kCopying : state == "paused" ? kPaused : kCleaning;
@@ -376,6 +391,8 @@ void Stage::make_pool(std::string_view text) {
     backend.password = backend_password_;
     backend.database = backend_database_;
   }
+  if (settings_.protocol == cluster::Protocol::kMemcached)
+    settings_.migration.items = item_routes(settings_, backends);
   auto plan = simulation::make_plan(settings_, backends);
   if (replicas_ != nullptr) plan = replicas_->plan_from(*plan);
   plan = rule_words_.add_to(*plan);

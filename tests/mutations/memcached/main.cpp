@@ -1,4 +1,4 @@
-// The program `memcached_mutations` plants each fault of memcached's replicas. See
+// The program `memcached_mutations` plants each fault of memcached's replicas and migrations. See
 // tests/simulation/kit/planted_faults.h for the options.
 #include <algorithm>
 #include <array>
@@ -35,6 +35,13 @@ constexpr auto kFaults = std::to_array<kit::Fault>({
     {Mutation::kPromoteWithoutFence, "promote-without-fence",
      "the new primary keeps its term mark"},
     {Mutation::kIgnoreRestart, "ignore-restart", "a new process is taken for the old one"},
+    {Mutation::kReplyAtOnce, "reply-at-once", "a reply does not wait for the other owner's delete"},
+    {Mutation::kOweNothing, "owe-nothing", "a delete that a target has missed is not sent again"},
+    {Mutation::kNoMigrationReport, "no-migration-report", "a missed delete is not reported"},
+    {Mutation::kKeepOldItems, "keep-old-items", "a target keeps its old copies"},
+    {Mutation::kSkipLeaseWait, "skip-lease-wait", "the runner does not wait for the leases"},
+    {Mutation::kCutOverAmidCopies, "cut-over-amid-copies", "the copies go on until the cutover"},
+    {Mutation::kIgnoreLateReport, "ignore-late-report", "a report after the cutover is ignored"},
 });
 static_assert(kFaults.size() + 1 ==
               static_cast<size_t>(Mutation::kEnd) - static_cast<size_t>(Mutation::kNone));

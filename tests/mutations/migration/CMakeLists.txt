@@ -3,8 +3,8 @@
 set(root ${PROJECT_SOURCE_DIR})
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${root}/consensus/cluster/*.cpp
      ${root}/tests/simulation/migration/*.cpp)
-foreach(part attempt routes runner)
-  list(APPEND sources ${root}/proxy/control/migration/migration_${part}.cpp)
+foreach(part attempt cache_attempt migration_attempt migration_routes migration_runner)
+  list(APPEND sources ${root}/proxy/control/migration/${part}.cpp)
 endforeach()
 quorate_test_program(migration_simulation_mutant ${sources} ${root}/consensus/raft/configuration.cpp
   ${root}/backends/redis/connection_names.cpp ${root}/backends/redis/handshake.cpp

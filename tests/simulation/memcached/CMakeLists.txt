@@ -1,4 +1,4 @@
-# The simulation runs the production copies and failover of a memcached shard.
+# The simulation runs the production copies and failover of a memcached shard, and its migrations.
 quorate_seeds(seeds 30 100 10000)
 quorate_seeds(again 3 10 100)
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)

@@ -42,7 +42,11 @@ class CacheModel {
   Item& store(const std::string& key, std::string value, int64_t lifetime, base::Instant now);
   void invalidate(Item& item);
   void remove(const std::string& key) { items_.erase(key); }
-  void flush() { items_.clear(); }
+  void flush() {
+    items_.clear();
+    ++flushes_;
+  }
+  uint32_t flushes() const { return flushes_; }
   base::Instant expiry_of(int64_t lifetime, base::Instant now) const;
 
   /// A new process keeps the items if it was started with a memory file.
@@ -62,6 +66,7 @@ class CacheModel {
   base::Duration phase_;
   size_t largest_;
   uint64_t last_token_ = 0;
+  uint32_t flushes_ = 0;
   std::map<std::string, Item> items_;
 };
 

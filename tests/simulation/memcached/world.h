@@ -33,10 +33,18 @@ enum Count : uint8_t {
   kJoins,
   kWarmPromotions,
   kColdPromotions,
+  // Of a MigrationWorld.
+  kMigrations,
+  kCancelledMigrations,
+  kHits,
+  kKills,
+  kFencedRequests,
+  kLateReports,
   kCounts
 };
 inline constexpr std::array<std::string_view, kCounts> kCountNames = {
-    "writes", "reported", "warm_keys", "joins", "warm_leads", "cold_leads"};
+    "writes",     "reported",  "warm_keys", "joins", "warm_leads", "cold_leads",
+    "migrations", "cancelled", "hits",      "kills", "fenced",     "late_reports"};
 
 class World : public kit::EventQueue {
  public:

@@ -9,6 +9,7 @@
 #include "proxy/control/changes/io/outcome_page.h"
 #include "proxy/control/changes/operator_plan.h"
 #include "proxy/control/changes/planners.h"
+#include "proxy/control/migration/io/cache_survey.h"
 #include "proxy/control/migration/io/migration_survey.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/control/workload/io/workload_monitor.h"
@@ -164,7 +165,9 @@ ServerCheck::Survey ChangeApi::survey_of(const OperatorCommand& command,
       .skips_saves = request.skips_saves,
       .has_saves = map.cluster_version >= 4};
   return [site, consent] {
-    MigrationSurvey survey = survey_migration(site, consent);
+    MigrationSurvey survey = site.pool->protocol == cluster::Protocol::kRedis
+                                 ? survey_migration(site, consent)
+                                 : survey_cache_migration(site);
     std::vector<ServerCheck::Failure> findings = {
         {.text = std::move(survey.refusal), .is_final = true}};
     for (std::string& line : survey.lines)

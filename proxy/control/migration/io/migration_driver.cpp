@@ -16,6 +16,7 @@
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
+#include "proxy/control/migration/io/cache_copier.h"
 #include "proxy/control/migration/io/key_copier.h"
 #include "proxy/control/migration/io/target_saver.h"
 #include "proxy/control/migration/migration_runner.h"
@@ -105,6 +106,7 @@ class Copier {
         on_result_({kFailed, "the runner has run out of memory"});
       }
     }
+    items_.reset();
     fence_.reset();
     keys_.reset();
     nodes_.clear();
@@ -121,6 +123,10 @@ class Copier {
 
   CopierResult carry_out(const Order& order) {
     const CopierTask& task = order.task;
+    if (site_.pool->protocol == cluster::Protocol::kMemcached) {
+      if (!items_) items_.emplace(site_, canceller_, counts_);
+      return items_->carry_out(task);
+    }
     if (task.step == CopierStep::kConnect) return connect(task);
     ASSERT(keys_ && fence_);
     if (!idle_failure_.empty()) return result_with(CopierResult::End::kFailed, idle_failure_);
@@ -154,7 +160,10 @@ class Copier {
       case CopierStep::kKillAtReplicas: fence_->kill_at_replicas(task.epoch); break;
       case CopierStep::kRenewGuards: keys_->renew_guards(); break;
       case CopierStep::kCleanUp: return {.text = keys_->clean_up()};
-      case CopierStep::kConnect: ASSERT(false);
+      case CopierStep::kConnect:
+      case CopierStep::kStopCopies:
+      case CopierStep::kLookForDoubts:
+      case CopierStep::kFlushIfReported: ASSERT(false);
     }
     return {};
   }
@@ -234,6 +243,7 @@ class Copier {
   NodeConnections nodes_;
   std::optional<KeyCopier> keys_;
   std::optional<ProxyFence> fence_;
+  std::optional<CacheCopier> items_;  // does all the work in a memcached pool
   TargetSaver saver_{site_.config_command, [this] { keys_->listen(); }};
 
   std::jthread thread_;  // declared last, so that the thread is joined first
@@ -307,7 +317,7 @@ bool MigrationDriver::may_serve(const cluster::Pool& pool) const {
   const auto member = map.members.find(session->second.member);
   const relay::PoolPlan* served = topology_.plan().pool_named(pool.spec.name);
   return member != map.members.end() && member->second.role == cluster::MemberRole::kVoter &&
-         served != nullptr && !served->migration.fence_name.empty();
+         served != nullptr && !(served->migration.fence_name.empty() && served->fence_item.empty());
 }
 
 void MigrationDriver::advance() {
@@ -395,6 +405,7 @@ void MigrationDriver::restore_fences() {
     keys::Endpoint server;
     std::string pool;
     uint64_t epoch;
+    std::string item;  ///< only for memcached
   };
   std::vector<Fence> fences;
   for (const auto& [serial, pool] : topology_.map().pools) {
@@ -406,7 +417,7 @@ void MigrationDriver::restore_fences() {
       const relay::BackendPlan& server = *topology_.plan().backends[id];
       if (server.state != cluster::BackendState::kUp) continue;
       fences.push_back({endpoint_of_node(server, std::chrono::seconds(1)),
-                        served.migration.fence_name, pool.migration_fence});
+                        served.migration.fence_name, pool.migration_fence, served.fence_item});
     }
   }
   if (fences.empty()) return;
@@ -415,6 +426,10 @@ void MigrationDriver::restore_fences() {
                            {.interruption = [this] { return restore_job_.interruption(); }});
     for (const Fence& fence : all) {
       try {
+        if (!fence.item.empty()) {
+          if (!restore_job_.interruption()) raise_fence_item(fence.server, fence.item, fence.epoch);
+          continue;
+        }
         keys::Keyspace server(fence.server, once);
         const wire::RespTree score =
             server.ask(0, {"ZSCORE", std::string(redis::kMigrationFenceKey), fence.pool});

@@ -3,10 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/cluster/changes/rollout.h"
 #include "proxy/config/policies.h"
+#include "proxy/control/memcached_waits.h"
 #include "proxy/relay/backends/fence_lease.h"
 
 namespace quorate::control {
+
+static_assert(kMemcachedLeaseWait >= relay::FenceLease::kLongest + std::chrono::seconds(2));
 
 void PolicyReporter::on_plan() {
   constexpr cluster::ClusterVersion kVersionOfAskedStages = 4;
@@ -46,7 +50,7 @@ void PolicyReporter::on_tick(const Tick& tick) {
   if (self == map.sessions.end()) return;
   uint64_t awaited = 0;
   for (const auto& [serial, pool] : map.pools)
-    awaited = std::max(awaited, pool.rollout.awaited_epoch());
+    awaited = std::max(awaited, cluster::awaited_epoch(pool));
   if (adopted_epoch_ < awaited && !is_asking_) ask_workers(awaited);
 
   const cluster::Session& session = self->second;

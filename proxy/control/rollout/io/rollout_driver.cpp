@@ -1,16 +1,14 @@
 #include "proxy/control/rollout/io/rollout_driver.h"
 
-#include <fmt/format.h>
-
 #include <utility>
 #include <vector>
 
-#include "backends/memcached/own_requests.h"
 #include "backends/redis/command_names.h"
 #include "backends/redis/connection_names.h"
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
+#include "proxy/control/migration/io/cache_connection.h"
 #include "proxy/control/migration/io/proxy_fence.h"
 
 namespace quorate::control {
@@ -39,32 +37,6 @@ void fence_redis(const ServerToFence& target, const std::string& pool, uint64_t 
     raise_migration_fence(server, pool, fence);
   }
   kill_older(server, redis::kWorkerName, pool, fence);
-}
-
-void fence_memcached(const keys::Endpoint& endpoint, const std::string& item, uint64_t fence) {
-  client::BlockingClient server(endpoint.address, config::Protocol::kMemcached,
-                                {.user = endpoint.user, .password = endpoint.password},
-                                endpoint.timeout);
-  const auto ask = [&](const std::string& request) {
-    std::string reply = server.exchange(request);
-    if (!server.ok()) throw keys::Error(endpoint.name + ": " + server.problem());
-    return reply;
-  };
-  // The fence only rises, also if a former leader is late with an older one.
-  const std::string found = ask("gets " + item + "\r\n");
-  const auto present = memcached::value_in(found);
-  if (present && base::parse_integer<uint64_t>(*present).value_or(0) >= fence) return;
-  const std::string_view line = std::string_view(found).substr(0, found.find('\r'));
-  const std::string_view token = present ? line.substr(line.rfind(' ')) : "";
-  const bool has_token = present && token != " 0";  // a server with -C has none
-  const std::string value = std::to_string(fence);
-  const std::string reply = ask(fmt::format("{} {} 0 0 {}{}\r\n{}\r\n",
-                                            has_token ? "cas"
-                                            : present ? "set"
-                                                      : "add",
-                                            item, value.size(), has_token ? token : "", value));
-  if (!reply.starts_with("STORED"))
-    throw keys::Error(endpoint.name + " refuses the fence: " + keys::printable(reply));
 }
 
 }  // namespace
@@ -113,7 +85,7 @@ void RolloutDriver::start(const FenceTask& task) {
         if (served->protocol == cluster::Protocol::kRedis) {
           fence_redis(server, served->migration.fence_name, fence);
         } else {
-          fence_memcached(server.endpoint, served->fence_item, fence);
+          raise_fence_item(server.endpoint, served->fence_item, fence);
         }
       } catch (const keys::Error& error) {
         problem = error.problem().text;

@@ -1,0 +1,106 @@
+#include "proxy/control/migration/io/cache_survey.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <vector>
+
+#include "backends/memcached/own_requests.h"
+#include "consensus/base/format.h"
+#include "proxy/client/keys/error.h"
+#include "proxy/control/migration/io/cache_connection.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr uint64_t kItemsInSurvey = 100'000;
+constexpr std::chrono::seconds kCacheSurveyTime{2};
+
+/// What a node has and gets. The bytes are those of an average item.
+struct NodeItems {
+  double arriving = 0;
+  double arriving_bytes = 0;
+  double old_copies = 0;
+  std::optional<uint64_t> room;  ///< nullopt if the server is absent
+};
+
+/// Returns true if the numbers are estimates.
+bool sample_items(const MigrationSite& site, size_t index, std::vector<NodeItems>& nodes) {
+  CacheConnection server(site.servers[index].server(), kCacheSurveyTime);
+  if (const auto refusal = site.servers[index].refusal({}))
+    throw keys::Error(server.server().label + ": " + *refusal);
+  const std::string stats = server.stats();
+  const auto stat = [&](const char* name) { return memcached::stat_in(stats, name).value_or(0); };
+  const uint64_t max_keys = kItemsInSurvey / nodes.size();
+  uint64_t seen = 0;
+  std::vector<uint64_t> copies(nodes.size());  // by the node that has or gets them
+  const bool is_listed = server.list([&](const std::string& key) {
+    const auto route = site.routes->route_of(key);
+    if (route && (route->owner == index || route->copy == index)) ++copies[route->copy];
+    return ++seen < max_keys;
+  });
+  server.require_abilities();
+  const auto items = static_cast<double>(std::max<uint64_t>(stat("curr_items"), 1));
+  const double scale = seen == max_keys ? items / static_cast<double>(seen) : 1;
+  for (size_t target = 0; target < nodes.size(); ++target) {
+    const double count = static_cast<double>(copies[target]) * scale;
+    (target == index ? nodes[index].old_copies : nodes[target].arriving) += count;
+    if (target != index)
+      nodes[target].arriving_bytes += count * static_cast<double>(stat("bytes")) / items;
+  }
+  nodes[index].room = stat("limit_maxbytes") - std::min(stat("limit_maxbytes"), stat("bytes"));
+  return !is_listed || seen == max_keys;
+}
+
+}  // namespace
+
+MigrationSurvey survey_cache_migration(const MigrationSite& site) {
+  std::vector<NodeItems> nodes(site.servers.size());
+  std::vector<std::string> problems;
+  if (!site.refusal.empty()) problems.push_back(site.refusal);
+  bool is_estimate = false;
+  for (size_t index = 0; index < nodes.size() && site.refusal.empty(); ++index) {
+    try {
+      is_estimate = sample_items(site, index, nodes) || is_estimate;
+    } catch (const keys::TransientError& error) {
+      // A new server may be absent. The runner waits for it.
+      if (!site.routes->nodes()[index].is_off_ring)
+        problems.push_back(std::string(error.what()) + ", so it cannot list its keys");
+    } catch (const keys::Error& error) {
+      problems.emplace_back(error.what());
+    }
+  }
+  if (!problems.empty()) {
+    return {{},
+            fmt::format("the keys cannot migrate: {}. Repair that first; or give the keys up with "
+                        "--no-migrate",
+                        fmt::join(problems, "; "))};
+  }
+  const auto text_of = [&](double count) {
+    return (is_estimate ? "about " : "") + base::counted(static_cast<uint64_t>(count), "key");
+  };
+  MigrationSurvey survey;
+  double all = 0;
+  for (const NodeItems& node : nodes) all += node.arriving;
+  survey.lines.push_back("migrates " + text_of(all) +
+                         "; values above 1 MiB, and items with 3 s to live, are not copied");
+  for (size_t index = 0; index < nodes.size(); ++index) {
+    const NodeItems& node = nodes[index];
+    if (!site.routes->nodes()[index].gets_copies || !node.room) continue;
+    const std::string& label = site.servers[index].server().label;
+    const auto bytes = static_cast<uint64_t>(node.arriving_bytes);
+    survey.lines.push_back(fmt::format("{} receives {} with about {}, and has room for {}{}", label,
+                                       text_of(node.arriving), base::format_bytes(bytes),
+                                       base::format_bytes(*node.room),
+                                       bytes > *node.room ? ", so it will evict items" : ""));
+    if (node.old_copies != 0) {
+      survey.lines.push_back(fmt::format("{} first loses {} that no client sees now", label,
+                                         text_of(node.old_copies)));
+    }
+  }
+  return survey;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,170 @@
+// MigrationWorld: one migration of a memcached pool, determined by a seed. The production map,
+// MigrationRunner, CacheAttempt, MigrationInvalidator and CacheWarmer run against CacheModel.
+//
+// The world stands in for the relay, for Raft and for the CacheCopier. migration_world.cpp has the
+// proxies, the clients and the faults, and migration_copier.cpp has the runner.
+//
+// The guarantee: a read returns no value that is older than a write which was acknowledged before
+// the read began. After one broken link, that holds 2.5 s later. After more faults, it holds when
+// they are over, unless the writing proxy was killed. A fault may leave an unchecked copy for 3 s.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "proxy/control/migration/migration_runner.h"
+#include "proxy/memcached/shards/migration_invalidator.h"
+#include "tests/simulation/memcached/world.h"
+
+namespace quorate::memcached_simulation {
+
+class MigrationWorld : public kit::EventQueue {
+ public:
+  MigrationWorld(uint64_t seed, bool verbose);
+
+  /// Throws a Violation if a guarantee breaks.
+  void run();
+  std::string describe() const;
+
+  std::array<uint64_t, kCounts> counts{};
+
+ private:
+  using OnReply = std::function<void(std::string_view)>;  ///< empty if there is no reply
+  using Map = std::shared_ptr<const cluster::ClusterMap>;
+  static constexpr cluster::PoolSerial kPool{1};
+  static constexpr size_t kServers = 3;
+
+  struct Connection {
+    base::Duration latency{};  ///< the longest
+    uint32_t generation = 0;
+    base::Instant held_until{};
+    base::Instant refused_until{};
+    base::Instant last_there{};
+    base::Instant last_back{};
+    std::deque<OnReply> waiting{};
+  };
+  /// A proxy, or the runner.
+  struct Party {
+    int number = 0;
+    cluster::SessionId session{};
+    Map map{};
+    std::array<Connection, kServers> connections{};
+    base::Instant timer = base::kNever;
+  };
+  struct Proxy : Party {
+    std::unique_ptr<memcached::MigrationInvalidator> invalidator{};
+    std::map<memcached::MigrationInvalidator::Ticket, Action> replies{};
+    std::map<uint64_t, uint32_t> open_writes{};  ///< by the fence that the proxy knew
+    base::Instant deaf_since = base::kNever;     ///< it hears no map, and loses its session
+    base::Instant lease_until = base::kNever;
+    std::array<uint64_t, kServers> fences{};  ///< as the servers have shown them
+  };
+  struct Server {
+    CacheModel model;
+    bool is_up = true;
+    uint32_t outages = 0;
+  };
+  /// What the CacheCopier knows.
+  struct Copier {
+    std::shared_ptr<const control::MigrationRoutes> routes;
+    std::vector<size_t> servers{};         ///< by node
+    std::map<size_t, uint32_t> outages{};  ///< by node, for those of kConnect
+    std::map<size_t, uint32_t> flushes{};
+    std::map<size_t, std::string> reports{};
+    std::deque<std::function<std::string()>> work{};  ///< each returns a failure, or ""
+    memcached::Outbox out{};
+    std::deque<memcached::CacheWarmer> warmers{};
+  };
+  struct Acknowledged {
+    size_t key = 0;
+    uint64_t version = 0;
+    int proxy = 0;
+    base::Instant at{};
+    bool is_doubted = false;  ///< a delete has failed, or was overdue
+    bool is_deaf = false;
+    bool is_lost = false;
+  };
+
+  base::Duration within(base::Duration max);
+  const cluster::Pool& pool() const { return map_->pools.at(kPool); }
+  static size_t server_at(const cluster::Backend& backend);
+  static size_t owner_of(const cluster::ClusterMap& map, const std::string& key);
+  void found_pool();
+  group::Outcome commit(const cluster::Change& change);
+  void open_session(Party& party);
+  void tick();
+  void check_end();
+
+  // The network.
+  bool send(Party& party, size_t server, std::function<std::string()> execute, OnReply on_reply);
+  void send_all(Party& party, memcached::Outbox& outbox,
+                const std::function<void(const memcached::Tag&, std::string_view)>& on_reply);
+  static void reset(Connection& connection);
+  base::WallTime wall() const;
+
+  // Proxies and clients.
+  void start_proxy(Proxy& proxy);
+  void adopt(Proxy& proxy);
+  void carry_out(Proxy& proxy);
+  void renew_lease(Proxy& proxy);
+  bool is_fenced(const Proxy& proxy, size_t server);
+  void plan_burst(base::Instant begin, base::Duration length);
+  void write(Proxy& proxy, size_t key, bool removes);
+  void read(Proxy& proxy, size_t key);
+  /// Returns the oldest version that a read may return if it begins now.
+  uint64_t least_version(const Proxy& reader, size_t key) const;
+  void check_item(const Proxy& reader, size_t server, size_t key, uint64_t least);
+  /// Checks what a read at this server would return now, because a copy may be old for a moment.
+  void check_copies(size_t server);
+  bool binds(const Acknowledged& write, const Proxy& reader) const;
+
+  // Faults.
+  void strike();
+  /// A write under the old ring misses its target at the cutover. The source may then fail too.
+  void ambush();
+  void disturb_link(Proxy& proxy, size_t server, base::Instant end);
+  void take_down(size_t server, base::Instant end);
+
+  // migration_copier.cpp
+  void start_runner();
+  void advance_runner();
+  void start_task(const control::CopierTask& task);
+  void plan_step(const control::CopierTask& task, size_t node);
+  std::string look_for_doubts(size_t node);
+  void copy_from(size_t source, uint32_t attempt);
+  /// Does the copier's next piece of work, or ends its task.
+  void work(const std::shared_ptr<Copier>& copier);
+
+  base::Random random_;
+  const base::Duration latency_;
+  std::string change_;
+  std::vector<std::string> keys_;  // all migrate; only an ambush writes the last one
+  uint64_t planned_faults_ = 0;
+  uint64_t faults_ = 0;
+  uint64_t link_faults_ = 0;
+  bool strikes_at_cutover_ = false;
+  bool has_ambush_ = false;
+  bool has_lost_fence_ = false;
+  bool is_calm_ = false;
+  base::Instant calm_at_{};
+
+  Map map_;
+  std::vector<Server> servers_;
+  std::deque<Proxy> proxies_;
+  Party voter_{.number = 100};
+  std::unique_ptr<control::MigrationRunner> runner_;
+  uint64_t runners_ = 0;
+  std::shared_ptr<Copier> copier_;
+
+  uint64_t last_version_ = 1;
+  std::vector<Acknowledged> acknowledged_;
+};
+
+}  // namespace quorate::memcached_simulation
