@@ -106,7 +106,7 @@ agent:
     limits: {memory: 256Mi}
 
 upgrade:
-  # Accepts changes that lose keys: another ring for memcached, and the restart of servers that keep no copy.
+  # Accepts changes that lose keys, such as the restart of servers that keep no copy.
   allowKeyLoss: false
   # Accepts the end of an encryption.
   allowPlaintext: false

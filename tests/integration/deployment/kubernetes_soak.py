@@ -175,11 +175,12 @@ class Variants(ChartTest):
     def test_memcached_loses_items_only_with_consent(self):
         self.install("protocol=memcached")
         self.assertEqual(self.ask_memcached(b"set k 0 0 1\r\nv"), b"STORED\r\n")
-        for values in "shards=3", "shards=1", ROLL:
-            self.check_refused(values, "upgrade.allowKeyLoss")
-        for values in "shards=3", "shards=1", ROLL:
-            self.upgrade(f"{values},upgrade.allowKeyLoss=true")
-            self.assertEqual(self.ask_memcached(b"set k 0 0 1\r\nv"), b"STORED\r\n")
+        for values in "shards=3", "shards=1":
+            self.upgrade(values)
+            self.assertEqual(self.ask_memcached(b"add k 0 0 1\r\nw"), b"NOT_STORED\r\n")
+        self.check_refused(ROLL, "upgrade.allowKeyLoss")
+        self.upgrade(f"{ROLL},upgrade.allowKeyLoss=true")
+        self.assertEqual(self.ask_memcached(b"set k 0 0 1\r\nv"), b"STORED\r\n")
         self.assertEqual(self.copies(), [2])
         self.must_helm("test", "quorate")
 

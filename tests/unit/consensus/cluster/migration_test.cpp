@@ -212,5 +212,22 @@ TEST_CASE(
   CHECK(cutovers > 5);
 }
 
+TEST_CASE("memcached migrates from version 4 on, with two fences and without a pause") {
+  ClusterMap map;
+  done(map, RaiseVersion{3});
+  done(map, OpenSession{.nonce = {1, 1}});
+  done(map, DefinePool{{.name = "p", .protocol = Protocol::kMemcached}, {server("a")}});
+  const BeginMigration begin = migration_to(map, {{"a", 1, "a"}, {"b", 1, "b"}});
+  CHECK(refusal_for(map, begin).has_value());
+  done(map, RaiseVersion{4});
+  start(map, begin);
+  CHECK(pool_in(map).migration_fence == pool_in(map).migration->id);
+  CHECK(refusal_for(map, step_to(map, MigrationState::kPaused)).has_value());
+  const Applied cutover = done(map, step_to(map, MigrationState::kCleaning));
+  CHECK(ring_of(map, pool_in(map)) == begin.ring);
+  done(map, step_to(map, MigrationState::kCleaning));
+  CHECK(pool_in(map).migration_fence == cutover.epoch);
+}
+
 }  // namespace
 }  // namespace quorate::cluster::migrations
