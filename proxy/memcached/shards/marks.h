@@ -1,8 +1,7 @@
 // Marks: the small items through which the group's leader and the proxies talk at the servers of a
 // memcached shard or migration. They reach a proxy that has no leader, too. A mark may vanish at
 // any time, as every item may; a missing mark never permits anything. No client may name a key that
-// begins with
-// "~q:" (relay::Backends::for_client_key).
+// begins with "~q:" (relay::Backends::for_client_key).
 #pragma once
 
 #include <cstdint>

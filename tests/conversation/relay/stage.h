@@ -31,7 +31,7 @@
 //   A refuses · hangs · accepts · is silent    the outcome of the next connections to A
 //   A restarts                    the next connections to A reach another process
 //   A fences 5                    the migration fence that the next connections to A read
-//   news A answers · unreachable · readonly · replaced · new-address · closed · silent    BackendNews
+//   news A answers · unreachable · readonly · replaced · new-address · closed · silent BackendNews
 //   A holds k META VALUE          with quorum=yes: the state that replica A gives to direct reads
 //   reconfigure · no leader       with quorum=yes: a slot changes its replicas; the group is lost
 //   sleeper a                     with consistency=all: a BLPOP of key a sleeps at another worker

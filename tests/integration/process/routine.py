@@ -11,8 +11,7 @@ import os
 import re
 import time
 
-import harness
-from harness import HOST, TIME_FACTOR, free_port, slow, tls_listener, wait_until
+from harness import HOST, TIME_FACTOR, free_port, tls_listener, wait_until
 from harness.certificates import Authority
 from harness.cluster import ClusterTest
 from harness.every_client import KINDS, VALUES, EveryClient, keyspace_events

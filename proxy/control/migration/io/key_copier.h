@@ -152,7 +152,7 @@ class KeyCopier {
   std::map<size_t, NodeState> states_;
   std::map<size_t, Source> sources_;
   std::map<size_t, keys::KeyReader> readers_;
-  uint64_t large_bytes_;    // a key above this size moves in parts
+  uint64_t large_bytes_;  // a key above this size moves in parts
   ExpiryWatch expiries_{site_, nodes_};
   keys::KeyFacts largest_;  // of this round
   base::Instant paced_until_{};
