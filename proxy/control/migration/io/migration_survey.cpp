@@ -41,14 +41,18 @@ struct KeysOfTag {
   std::string other;
 };
 
-/// Returns how many connections of other programs have last written a key.
-uint64_t direct_writers(std::string_view clients) {
+/// Returns how many connections of other programs have last written a key in a database of the
+/// pool.
+uint64_t direct_writers(std::string_view clients, const OrphanFinder& server) {
   uint64_t count = 0;
   while (!clients.empty()) {
     const std::string_view line = base::cut_at(clients, '\n');
     const size_t field = line.find(" cmd=");
     if (field == std::string_view::npos || line.find(" name=q:") != std::string_view::npos)
       continue;
+    std::string_view selected = line.substr(std::min(line.find(" db="), field) + 4);
+    const auto database = base::parse_integer<uint32_t>(base::cut_at(selected, ' '));
+    if (database && !server.covers(*database)) continue;
     std::string_view rest = line.substr(field + 5);
     const auto table = wire::redis_command_table();
     const auto spec = std::ranges::find(table, base::cut_at(rest, ' '), &wire::CommandSpec::name);
@@ -204,7 +208,8 @@ class Surveyor {
       survey_.lines.push_back(std::move(*line));
     const auto refusal = site_.servers[index].refusal_by_clients(clients, sizes);
     if (refusal && survey_.refusal.empty()) survey_.refusal = *refusal;
-    if (const uint64_t writers = direct_writers(clients); writers != 0 && node.node().is_owner) {
+    const uint64_t writers = direct_writers(clients, site_.servers[index]);
+    if (writers != 0 && node.node().is_owner) {
       survey_.lines.push_back(fmt::format(
           "{} has {} that bypassed the proxies to write; later writes that do so can be lost",
           node.server().label, base::counted(writers, "connection")));
