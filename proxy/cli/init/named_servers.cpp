@@ -13,6 +13,9 @@ base::Result<NamedServers, std::string> read_named_servers(const std::vector<std
   std::optional<canaries::EndpointUrl> first;
   for (const std::string& word : words) {
     if (word.starts_with("unix:") || word.find("://") == std::string::npos) {
+      // The error of parse_address() would repeat the password.
+      if (!word.starts_with("unix:") && word.find('@') != std::string::npos)
+        return base::Failure{std::string("a login needs a URL: redis://user:password@host:port")};
       auto address = config::parse_address(word);
       if (!address) address = config::parse_address(word + ":6379");
       if (!address) return base::Failure{"address: " + address.error()};

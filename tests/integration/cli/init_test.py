@@ -154,6 +154,8 @@ class Init(ShardsTest):
         urls = f"rediss://:s%40cret@{one.address}/3", f"rediss://app:right@{other.address}/3"
         self.assert_refused("the same scheme", urls[0], urls[1].replace("rediss", "redis"))
         self.assert_refused("not trusted", *urls)
+        self.assert_refused("a login needs a URL", f"app:right@{other.address}")
+        self.assert_refused("options after a", urls[0] + "?ssl_cert_reqs=none")
         done = self.init(*urls, "--cacert", ca.ca)
         self.assertIn("clients keep the /3", self.ok(done))
         with open(self.path("quorate.toml")) as file:

@@ -39,6 +39,8 @@ base::Result<EndpointUrl, std::string> parse_endpoint_url(std::string_view url) 
     endpoint.password = base::percent_decoded(login);
     rest.remove_prefix(at + 1);
   }
+  if (!is_sentinel && rest.find('?') != std::string_view::npos)
+    return refuse("the URL has options after a ?; remove them, and use those of --help");
   const char* port = is_sentinel ? ":26379" : scheme == "redis" ? ":6379" : ":11211";
   for (std::string_view hosts = base::cut_at(rest, '/'); !hosts.empty();) {
     std::string host(base::cut_at(hosts, ','));
