@@ -137,8 +137,8 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
                 "use the backend only in place of an ejected backend");
   add->add_flag("--force", change.request.force, "accept a server that was removed as faulty");
   add_time_option(*add, "--over", change.over,
-                  "give the backend its keys in ten steps within this time,\n"
-                  "such as 10m, so that a cache warms up (pools without replicas)")
+                  "migrate no key, but change the ring in ten steps within this time,\n"
+                  "such as 10m, to spread a cache's misses (pools without replicas)")
       ->excludes("--spare", "--shard", "replicas");
   const auto named = [&](const char* verb, const char* what, bool dangerous, bool forcible) {
     auto* command = add_change(backend, verb, what, dangerous, change, result);

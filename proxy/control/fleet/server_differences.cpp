@@ -110,7 +110,7 @@ std::optional<std::string> warning_of_cursors(std::span<const ComparedServer> se
   if (addresses.empty()) return std::nullopt;
   return fmt::format(
       "SCAN will not work: the cursors of {} have more than {} bits, and the proxy needs the "
-      "others. Clients get an error; use KEYS, or scan each server directly",
+      "others. Clients get an error; scan each server directly",
       listed(addresses), usable);
 }
 

@@ -85,7 +85,7 @@ MigrationSurvey survey_cache_migration(const MigrationSite& site) {
   double all = 0;
   for (const NodeItems& node : nodes) all += node.arriving;
   survey.lines.push_back("migrates " + text_of(all) +
-                         "; values above 1 MiB, and items with 3 s to live, are not copied");
+                         "; values above 1 MiB, and items that expire within 3 s, are not copied");
   for (size_t index = 0; index < nodes.size(); ++index) {
     const NodeItems& node = nodes[index];
     if (!site.routes->nodes()[index].gets_copies || !node.room) continue;
