@@ -32,6 +32,11 @@ const std::string& long_member() {
   return member;
 }
 
+/// Returns true for a pool that has one database, whichever number it accepts for it.
+bool has_one_database(Keyspace& server) {
+  return server.info("server").find("\nquorate_database:") != std::string::npos;
+}
+
 }  // namespace
 
 RespTree Keyspace::ask(uint32_t database, const Words& command) {
@@ -67,8 +72,7 @@ std::string Keyspace::info(const std::string& section) {
 }
 
 uint32_t Keyspace::count_databases() {
-  // Such a pool has one database, whichever number it accepts for it.
-  if (info("server").find("\nquorate_database:") != std::string::npos) return 1;
+  if (has_one_database(*this)) return 1;
   uint32_t count = 1;
   RespTree reply;
   while (count < UINT16_MAX && !(reply = ask(0, {"SELECT", std::to_string(count)})).is_error()) {
@@ -83,7 +87,12 @@ uint32_t Keyspace::count_databases() {
 
 std::map<uint32_t, uint64_t> Keyspace::sizes() {
   if (server_.is_byzantine()) return {{0, 0}};
-  return redis::Info(info("keyspace")).databases();
+  std::map<uint32_t, uint64_t> all = redis::Info(info("keyspace")).databases();
+  if (all.empty() || all.rbegin()->first == 0 || !has_one_database(*this)) return all;
+  // INFO shows each backend's `db`, which no client can select.
+  uint64_t sum = 0;
+  for (const auto& [database, keys] : all) sum += keys;
+  return {{0, sum}};
 }
 
 uint64_t Keyspace::size() {

@@ -249,6 +249,19 @@ class Import(BackupTest):
             self.assertEqual([pool.ask("ZSCORE", key, "zero") for key in ("long", "short")], [b"-0", b"-0"])
             self.same(picture(pool), picture(source))
 
+    @slow
+    def test_a_pool_with_a_db_is_a_source_and_a_restore_keeps_the_sign_of_a_zero(self):
+        old = self.quorate({"p": {"backends": [{"address": self.redis().address, "db": 3}]}})
+        source = self.client(old.address())
+        repeat(source, 200, "ZADD", "ranks", "#", "m#")
+        must(source, [("ZADD", "ranks", "-0", "zero")])
+        (imported, _), (restored, _) = self.redis_pool(1), self.redis_pool(1)
+        self.ok(self.cli(imported, "import", "redis", old.address(), "--once"))
+        self.ok(self.cli(old, "backup", self.path("backup")))
+        self.ok(self.cli(restored, "restore", self.path("backup")))
+        for proxy in imported, restored:
+            self.assertEqual(self.client(proxy.address()).ask("ZSCORE", "ranks", "zero"), b"-0")
+
     def test_an_empty_pool_is_not_its_own_source_and_no_error_shows_a_password(self):
         proxy, _ = self.redis_pool(2)
         self.refused(self.cli(proxy, "import", "redis", proxy.address(), "--once"), "the same servers")

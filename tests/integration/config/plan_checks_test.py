@@ -232,8 +232,8 @@ class Types(Plans, QuorumTest):
                     yield one.replace(b"*2\r\n$1\r\n0\r\n*", b"*2\r\n$1\r\n1\r\n*") if number in self.checks else one
 
         server = self.redis()
-        self.start(Stuck(self, server.address))
-        ask(server, "RPUSH user:jobs 1")
+        self.start(backends=[{"address": Stuck(self, server.address).address, "db": 3}])  # no client can select 3
+        ask(server, "SELECT 3", "RPUSH user:jobs 1")
         self.wants(**ENCRYPTED)
         self.stops('the pool has the key "user:jobs" of type "list"')
 
