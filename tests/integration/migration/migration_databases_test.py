@@ -35,6 +35,14 @@ class Databases(MigrationTest):
                 self.assertEqual(client.ask(*words), b"ERR DB index is out of range")
         self.assertEqual([len(keys_on(server, 1)) for (server,) in servers], [100] * 3)
 
+    @slow
+    def test_a_written_db_0_stops_the_plan_while_an_older_proxy_would_ignore_it(self):
+        (first,), (second,) = self.nodes(2)
+        (a,) = self.found("a", {"backends": [{"address": first.address, "db": 0}]}, max_cluster_version=3)
+        self.ok(a.cli("backend", "add", second.address, "--dry-run"))
+        self.foreign_client(first)
+        self.assertIn("Upgrade all proxies first", a.cli("backend", "add", second.address, "--yes").stderr)
+
     def test_without_a_db_a_foreign_client_stops_the_plan_and_the_advice_works(self):
         (first,), (second,) = self.nodes(2)
         self.foreign_client(first)

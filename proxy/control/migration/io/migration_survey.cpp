@@ -208,6 +208,13 @@ class Surveyor {
       survey_.lines.push_back(std::move(*line));
     const auto refusal = site_.servers[index].refusal_by_clients(clients, sizes);
     if (refusal && survey_.refusal.empty()) survey_.refusal = *refusal;
+    const bool has_only_first = node.server().has_written_db && node.server().database == 0;
+    if (!site_.has_markers && has_only_first && !sizes.empty() && sizes.rbegin()->first != 0) {
+      refuse(fmt::format(
+          "{} has keys in database {}, which a proxy of release 0.3.0 would use and move despite "
+          "db = 0. Upgrade all proxies first",
+          node.server().label, sizes.rbegin()->first));
+    }
     const uint64_t writers = direct_writers(clients, site_.servers[index]);
     if (writers != 0 && node.node().is_owner) {
       survey_.lines.push_back(fmt::format(
