@@ -30,6 +30,7 @@ PARSERS = {
 # Other files may look for these words in a reply.
 WORDS_OF_REPLIES = {
     " KILL",  # BUSY, because of a script
+    " command called from ",  # an unknown command in a script
     "key",  # NOPERM, because of a key
     "out of range",  # SELECT
     "password",  # AUTH

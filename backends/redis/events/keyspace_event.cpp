@@ -17,15 +17,18 @@ namespace {
 constexpr std::string_view kMarkerInPause = ":paused";
 
 /// OBJECT makes no event of a miss. In place of a missing key, the command reads a reserved one.
-/// ARGV[1] is the position of the key, and the command follows.
+/// ARGV[1] is the position of the key, and the command follows. Lua rounds the latest expiries up
+/// to 2^63, which the server would send as a negative number.
 constexpr std::string_view kReadWithoutMiss =
     "local at=table.remove(ARGV,1)+1 "
     "if not redis.pcall('OBJECT','REFCOUNT',KEYS[1]) then ARGV[at]='~q:0' end "
-    "return redis.pcall(unpack(ARGV))";
+    "local reply=redis.pcall(unpack(ARGV)) "
+    "return reply==2^63 and 2^63-1024 or reply";
 
 /// Returns the position of the key, or 0 unless the command only reads one key, and may miss it.
 size_t key_that_may_miss(const std::vector<std::string_view>& words) {
   using enum wire::RedisCommand;
+  if (words.size() > 1 && words.front() == "HPEXPIRETIME") return 1;  // newer than the table
   const wire::CommandLookup found = wire::look_up_command(words);
   if (found.error != wire::CommandError::kNone) return 0;
   const wire::CommandSpec& spec = *found.spec;

@@ -74,9 +74,10 @@ std::vector<Record> dump_records(Keyspace& server, uint32_t database,
     RespTree& dump = replies[2 * i];
     const int64_t expiry = number_in(replies[2 * i + 1]);
     if (!dump.is_text() || expiry < -1) continue;
-    // To RESTORE, 0 means never.
-    Words& words = record.commands.emplace_back(Words{
-        "RESTORE", record.key, std::to_string(expiry < 0 ? 0 : std::max<int64_t>(expiry, 1))});
+    // To RESTORE, 0 means never. It adds its clock to a lifetime, and that sum must not overflow.
+    const int64_t latest = has_exact_expiry ? INT64_MAX : INT64_MAX / 2;
+    const int64_t time = expiry < 0 ? 0 : std::clamp<int64_t>(expiry, 1, latest);
+    Words& words = record.commands.emplace_back(Words{"RESTORE", record.key, std::to_string(time)});
     words.push_back(std::move(dump.text));
     if (expiry >= 0 && has_exact_expiry) words.emplace_back("ABSTTL");
     words.insert(words.end(), keys[i].usage.begin(), keys[i].usage.end());

@@ -16,7 +16,11 @@ constexpr uint64_t kBytesUnderWay = uint64_t{4} << 20;
 /// The largest value whose type a listing tells.
 constexpr uint64_t kListedBytes = uint64_t{8} << 10;
 
-bool is_unknown_command(const RespTree& reply) { return reply.is_error("ERR unknown command"); }
+/// The second text is that of a script (Endpoint::hides_misses).
+bool is_unknown_command(const RespTree& reply) {
+  return reply.is_error("ERR unknown command") ||
+         (reply.is_error() && reply.text.find(" command called from ") != std::string::npos);
+}
 
 bool is_too_large_to_decode(const RespTree& reply) {
   return reply.is_error() && base::tells_of(reply.text, base::ErrorKind::kTooLargeToDecode);

@@ -1,14 +1,16 @@
 """Large keys migrate in parts, and small keys keep what the eviction policy knows about them."""
 
+import collections
 import contextlib
 import threading
 
 import harness
 from backup.backups import LATER, BackupTest, calls_at, fill_large, must, picture, repeat
-from harness import newer_redis, slow, wait_until
+from harness import newer_redis, older_redis, slow, wait_until
 from harness.resp import Resp
+from harness.tcp import TcpRelay
 from harness.threads import Threads
-from migration.migrations import MigrationTest, keys_on
+from migration.migrations import ALL_EVENTS, Listener, MigrationTest, keys_on
 
 # With these limits, a key of 512 KiB is large.
 STRICT = ("--proto-max-bulk-len", "1mb", "--client-query-buffer-limit", "1mb")
@@ -29,6 +31,25 @@ def repeating(address, *commands):
 
     with Threads(run, [None], ends):
         yield
+
+
+class Expiring(TcpRelay):
+    """Lets a key of database 3 expire before the second request that has its command in `reads`."""
+
+    def __init__(self, test, target, reads):
+        self.reads, self.seen = reads, collections.Counter()
+        super().__init__(test, target)
+
+    def requests(self, pieces, number):
+        for piece in pieces:
+            for key, command in self.reads.items():
+                if b"\n%s\r" % key in piece and b"\n%s\r" % command in piece:
+                    self.seen[key] += 1
+                    if self.seen[key] == 2:
+                        with Resp(self.target) as server:
+                            must(server, [("SELECT", 3), ("PEXPIRE", key, 1)])
+                            wait_until(lambda: server.ask("OBJECT", "REFCOUNT", key) is None, "the expiry")
+            yield piece
 
 
 class LargeKeys(MigrationTest, BackupTest):
@@ -155,6 +176,69 @@ class LargeKeys(MigrationTest, BackupTest):
         self.same(own_picture(target), expected)
         self.assertEqual(keys_on(self.source), set())
 
+    def expires_in_the_copy(self, program, hash_read):
+        reads = {b"string": b"GETRANGE", b"hash": hash_read, b"list": b"LRANGE", b"set": b"SSCAN", b"stream": b"XRANGE"}
+        servers = [self.shard_server(*STRICT, *ALL_EVENTS, program=program) for _ in range(2)]
+        source, target = (self.client(one.address) for one in servers)
+        for server in source, target:
+            must(server, [("SELECT", 1), ("SET", "foreign", 1), ("SELECT", 3)])
+        fill_large(source, 3000, 300)
+        relay = Expiring(self, servers[0].address, reads)
+        (a,) = self.found("a", {"backends": [{"address": relay.address, "db": 3}], **self.PATIENT})
+        listener = Listener(self, a.proxy.address())
+        self.ok(a.cli("backend", "replace", relay.address, servers[1].address, "--yes"))
+        self.assertEqual((target.ask("KEYS", "*"), target.ask("ZCARD", "zset")), ([b"zset"], 3002))
+        self.assertEqual([keys_on(one, 1) for one in servers], [{b"foreign"}] * 2)
+        heard = [(channel, key) for channel, key in listener.heard() if channel.startswith(b"__keyevent")]
+        expected = [(b"__keyevent@3__:" + name, key) for key in reads for name in (b"expire", b"expired")]
+        self.assertEqual(sorted(heard), sorted(expected))
+
+    def test_a_key_that_expires_in_its_copy_makes_only_its_own_events(self):
+        self.expires_in_the_copy("redis-server", b"HSCAN")
+
+    @slow
+    def test_a_hash_that_expires_before_the_expiries_of_its_fields_are_read_makes_no_miss(self):
+        self.expires_in_the_copy(newer_redis("8.8"), b"HPEXPIRETIME")
+
+    def keeps_the_latest_expiry(self, *options, **how):
+        a, source, target = self.pair(*STRICT, *options, **how)
+        repeat(source, 3000, "HSET", "large", "#", "." * 300)
+        must(source, [("SET", "small", 1), *(("PEXPIREAT", key, 2**63 - 1) for key in ("small", "large"))])
+        self.ok(a.cli("backend", *self.replacement(), "--yes"))
+        self.assertEqual(target.ask_all([("GET", "small"), ("HLEN", "large")]), [b"1", 3000])
+        self.assertGreater(min(target.ask("PTTL", key) for key in ("small", "large")), 2**49)
+
+    def test_a_key_with_the_latest_expiry_moves_although_scripts_read_it(self):
+        self.keeps_the_latest_expiry(*ALL_EVENTS)
+
+    @slow
+    def test_a_key_with_the_latest_expiry_moves_without_pexpiretime(self):
+        self.keeps_the_latest_expiry("--notify-keyspace-events", "KEAm", program=older_redis())
+
+    @slow
+    def test_a_new_password_neither_ends_nor_repeats_the_copy(self):
+        self.source, self.target = self.shard_server(*STRICT), self.shard_server(*STRICT, "--save", "1000 1")
+        source, target = self.client(self.source.address), self.client(self.target.address)
+        for server in source, target:
+            must(server, [("ACL", "SETUSER", "proxy", "on", ">old", ">new", "~*", "&*", "+@all", "-bgsave")])
+        login = {"user": "proxy", "password": "${file:%s}" % self.write("password", "old")}
+        pool = {"backends": [{"address": self.source.address, **login}], "password_hosts": [harness.HOST]}
+        (a,) = self.found("a", pool | self.PATIENT)
+        must(source, [("SET", "small", 1)])
+        self.begin(a, *self.replacement(), "--skip-check")  # without BGSAVE, the rounds go on
+        wait_until(lambda: target.ask("EXISTS", "small"), "the first copy")
+        self.write("password", "new")
+        self.ok(a.proxy.reload())
+        for server in source, target:
+            must(server, [("ACL", "SETUSER", "proxy", "<old")])
+        for value in b"2", b"3":  # the second round has begun after the reload
+            must(source, [("SET", "small", value)])
+            wait_until(lambda: target.ask("GET", "small") == value, "a round")
+        must(source, [("SETRANGE", "large", 900_000, "end")])  # its copy needs a further connection
+        self.ok(a.cli("pool", "migration", "--no-save"))
+        self.assertEqual((self.wait_for_end(a)["state"], target.ask("STRLEN", "large")), ("done", 900_003))
+        self.assertEqual(a.proxy.events("migration attempt failed"), [])
+
     def with_usage(self, policy, *usage, **how):
         a, source, target = self.pair(
             "--maxmemory-policy", policy, "--lfu-decay-time", "0", "--lfu-log-factor", "0", **how
@@ -171,7 +255,8 @@ class LargeKeys(MigrationTest, BackupTest):
     @slow
     def test_a_key_keeps_its_idle_time_also_if_it_is_copied_again(self):
         a, source, target = self.with_usage("allkeys-lru", "IDLETIME", 5000, program=newer_redis("7.4"))
-        with repeating(self.source.address, ("SELECT", 1), ("INCR", "k")):  # the feed names no database
+        source.close()  # the plan would take it for another program
+        with repeating(a.proxy.address(), ("SELECT", 1), ("INCR", "k")):  # the feed names no database
             self.ok(a.cli("backend", *self.replacement(), *self.LONG_PAUSE, "--yes"))
         self.assertGreaterEqual(target.ask("OBJECT", "IDLETIME", "k"), 4999)
 

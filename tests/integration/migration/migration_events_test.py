@@ -10,32 +10,7 @@ from harness import newer_redis, slow, wait_until
 from harness.links import Links
 from harness.resp import Error, Resp
 from harness.threads import Background
-from migration.migrations import MigrationTest, keys_on
-
-ALL_EVENTS = ("--notify-keyspace-events", "KEAmn")
-
-
-class Listener:
-    """A subscriber of all keyspace events."""
-
-    def __init__(self, test, address, pattern="__*__:*"):
-        self.address = address
-        self.client = test.enterContext(Resp(address))
-        self.client.ask("PSUBSCRIBE", pattern)
-
-    def heard(self, writer=None):
-        """Returns the messages so far as (channel, payload). `writer` is the address of another proxy."""
-        ends = {b"end:%d" % n for n in range(60)}  # some for each server
-        with Resp(writer or self.address) as client:
-            client.ask_all([("SET", key, 1) for key in ends])
-        messages = []
-        while ends:
-            _, _, channel, payload = self.client.read()
-            if channel.endswith(b"__:set"):
-                ends.discard(payload)
-            if b"end:" not in channel + payload:
-                messages.append((channel, payload))
-        return messages
+from migration.migrations import ALL_EVENTS, Listener, MigrationTest, keys_on
 
 
 def by_key(messages):

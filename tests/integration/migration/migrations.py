@@ -13,12 +13,36 @@ from harness.shards import ShardsTest
 from harness.threads import Threads
 
 OWN_KEYS = (b"~q:view", b"~q:seq", b"~q:fence")
+ALL_EVENTS = ("--notify-keyspace-events", "KEAmn")
 
 
 def keys_on(server, database=0):
     """Returns the keys of a server, without those of quorate."""
     with Resp(server.address) as client:
         return {key for key in client.ask_all([("SELECT", database), ("KEYS", "*")])[1] if key not in OWN_KEYS}
+
+
+class Listener:
+    """A subscriber of all keyspace events."""
+
+    def __init__(self, test, address, pattern="__*__:*"):
+        self.address = address
+        self.client = test.enterContext(Resp(address))
+        self.client.ask("PSUBSCRIBE", pattern)
+
+    def heard(self, writer=None):
+        """Returns the messages so far as (channel, payload). `writer` is the address of another proxy."""
+        ends = {b"end:%d" % n for n in range(60)}  # some for each server
+        with Resp(writer or self.address) as client:
+            client.ask_all([("SET", key, 1) for key in ends])
+        messages = []
+        while ends:
+            _, _, channel, payload = self.client.read()
+            if channel.endswith(b"__:set"):
+                ends.discard(payload)
+            if b"end:" not in channel + payload:
+                messages.append((channel, payload))
+        return messages
 
 
 class CheckedLoad:

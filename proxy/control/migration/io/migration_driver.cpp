@@ -100,7 +100,9 @@ class Copier {
         on_result_(result_with(kFailed, error.problem()));
       } catch (const keys::Error& error) {
         // A server refuses writes after a failed save. That ends with the next save that succeeds.
-        const bool may_pass = error.problem().text.ends_with("MISCONF");
+        // A password may have changed during the task, and the next attempt has the new one.
+        const std::string why = error.problem().text;
+        const bool may_pass = why.ends_with("MISCONF") || why.ends_with("WRONGPASS");
         on_result_(result_with(may_pass ? kFailed : kImpossible, error.problem()));
       } catch (const std::bad_alloc&) {
         on_result_({kFailed, "the runner has run out of memory"});
@@ -130,6 +132,7 @@ class Copier {
     if (task.step == CopierStep::kConnect) return connect(task);
     ASSERT(keys_ && fence_);
     if (!idle_failure_.empty()) return result_with(CopierResult::End::kFailed, idle_failure_);
+    keys_->renew_logins(*order.plan);
     const auto endpoint_of_replica = [&](cluster::BackendSerial serial) {
       const auto found = std::ranges::find_if(order.plan->backends, [&](const auto& one) {
         return one != nullptr && one->serial == serial;

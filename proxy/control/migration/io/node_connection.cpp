@@ -107,6 +107,17 @@ NodeConnection::NodeConnection(const MigrationSite& site, size_t node, keys::End
   if (endpoint_.hides_misses) keyspace_.hide_misses();
 }
 
+bool NodeConnection::renew_login(const relay::ServingPlan& plan) {
+  const relay::BackendPlan* now = plan.find_backend(server().id);
+  if (now == nullptr || now->serial != server().serial ||
+      (now->user == endpoint_.user && now->password == endpoint_.password)) {
+    return false;
+  }
+  endpoint_.user = now->user;
+  endpoint_.password = now->password;
+  return true;
+}
+
 std::optional<std::string> NodeConnection::publish(const redis::EventMarker& marker) {
   if (!site_.has_markers || !may_make_events()) return std::nullopt;
   const wire::RespTree reply = keyspace_.ask(
