@@ -1,5 +1,6 @@
 """A backend that is given by a DNS name has one address. Each proxy has its own answers from fake_dns.cpp."""
 
+import itertools
 import json
 import os
 import tempfile
@@ -8,10 +9,21 @@ from harness import HOST, Server, free_port, main, slow, wait_until
 from harness.certificates import Authority
 from harness.resp import Error, Resp
 from harness.shards import ShardsTest
+from harness.tcp import TcpRelay, TcpServer
 from harness.upgrades import upgrade
 from memcached.memcached_text import Text
 
 NAME = "db.invalid"
+
+
+class Balancer(TcpRelay):
+    """Passes the connections to `address` on to the servers in turn."""
+
+    target = property(lambda self: next(self.targets))
+
+    def __init__(self, test, address, servers):
+        self.targets = itertools.cycle([one.address for one in servers])
+        TcpServer.__init__(self, test, address)
 
 
 class MovedNames(ShardsTest):
@@ -158,6 +170,31 @@ class MovedNames(ShardsTest):
         self.assertEqual(self.places(proxy), {None})
         self.redis_at(self.new)
         self.wait_for([proxy], self.new)
+
+    def test_several_processes_behind_one_address_move_nothing(self):
+        behind = {self.third, self.third[:-1] + "4"}
+        Balancer(self, f"{self.old}:{self.port}", [self.redis_at(ip) for ip in behind])
+        self.redis_at(self.new)
+        self.answer([self.old, self.new])
+        self.env["FAKE_DNS_LOG"] = self.path("lookups")
+        proxy = self.quorate({"p": self.pool})
+        subscriber = self.client(proxy)
+        subscriber.ask("SUBSCRIBE", "news")
+        watchers = []
+
+        def place_of_new_connection():
+            watchers.append(self.client(proxy))
+            return watchers[-1].ask_all([["WATCH", "t"], ["MULTI"], ["GET", "where"], ["EXEC"], ["WATCH", "t"]])[3][0]
+
+        for ip in behind:
+            wait_until(lambda: place_of_new_connection() == ip.encode(), f"a connection to {ip}")
+        self.wait_for_lookups([self.new, self.old])
+        self.assertLessEqual(self.places(proxy), behind)
+        self.assertEqual(self.moves(proxy), [])
+        self.assertEqual(
+            [one.ask_all([["MULTI"], ["PING"], ["EXEC"]])[-1] for one in watchers], [[b"PONG"]] * len(watchers)
+        )
+        self.assertEqual(subscriber.ask("PING"), [b"pong", b""])
 
     def test_memcached_moves_and_tls_verifies_the_name(self):
         authority = Authority(self.folder)

@@ -39,7 +39,7 @@ class TcpServer:
 
     def listen(self):
         """Listens again after close()."""
-        self.listener = socket.create_server((HOST, self.port), backlog=128)
+        self.listener = socket.create_server((self.address.rsplit(":", 1)[0], self.port), backlog=128)
         _start(self._accept, self.listener)
 
     def close(self):
