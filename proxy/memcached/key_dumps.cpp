@@ -11,26 +11,28 @@ namespace quorate::memcached {
 
 namespace {
 
-/// Returns true if a line of mgdump, cachedump or metadump names a key with a hidden prefix.
-bool lists_hidden_key(std::string_view line) {
-  if (line.starts_with("mg ") || line.starts_with("ITEM ")) {
-    return relay::has_hidden_prefix(line.substr(line.find(' ') + 1));
-  }
+/// Returns true if a line of mgdump, cachedump or metadump names a key of the proxy itself.
+bool lists_hidden_key(const relay::PoolPlan& pool, std::string_view line) {
+  const auto is_hidden = [&pool](std::string_view key) {
+    return relay::has_hidden_prefix(key) || relay::is_refused_key(pool, key);
+  };
+  if (line.starts_with("mg ") || line.starts_with("ITEM "))
+    return is_hidden(line.substr(line.find(' ') + 1));
   if (!line.starts_with("key=~")) return false;
   std::string key(line.substr(line.find('~')));
   for (size_t at = key.find("%3A"); at != std::string::npos; at = key.find("%3A", at)) {
     key.replace(at, 3, 1, ':');
   }
-  return relay::has_hidden_prefix(key);
+  return is_hidden(key);
 }
 
 /// Returns false if the whole `lines` need no change. Otherwise sets `rest` to the visible lines.
-bool remove_hidden_lines(std::string_view lines, std::string& rest) {
+bool remove_hidden_lines(const relay::PoolPlan& pool, std::string_view lines, std::string& rest) {
   if (lines.find("~q") == std::string_view::npos) return false;
   rest.clear();
   while (!lines.empty()) {
     const std::string_view line = lines.substr(0, std::min(lines.find('\n'), lines.size() - 1) + 1);
-    if (!lists_hidden_key(line)) rest.append(line);
+    if (!lists_hidden_key(pool, line)) rest.append(line);
     lines.remove_prefix(line.size());
   }
   return true;
@@ -108,9 +110,11 @@ void KeyDumps::on_reply(link::Link& link, link::Pending& pending, const link::Re
 void KeyDumps::show(link::Link& link, Session& session, uint32_t slot, std::string_view lines,
                     bool ends) {
   std::string rest;
-  const bool hides = relay::may_have_hidden_prefix(
-      relay_.pools.plan(), *relay_.pools[session.pool].plan, relay_.turn.wall_time());
-  if (!hides || !remove_hidden_lines(lines, rest)) {
+  const relay::PoolPlan& pool = *relay_.pools[session.pool].plan;
+  const bool hides =
+      relay::has_reserved_keys(pool) ||
+      relay::may_have_hidden_prefix(relay_.pools.plan(), pool, relay_.turn.wall_time());
+  if (!hides || !remove_hidden_lines(pool, lines, rest)) {
     return relay_.output.stream(link, session, slot, lines, ends);
   }
   if (rest.empty()) return;

@@ -56,6 +56,8 @@ std::optional<std::string> dump_keys(client::BlockingClient& server,
   std::string line = server.exchange("lru_crawler metadump hash\r\n");
   if (may_miss_keys && line.starts_with("BADCLASS"))
     line = server.exchange("lru_crawler metadump all\r\n");
+  // Newer servers give this answer while their hash table grows.
+  if (line.starts_with("ERROR locked")) return "BUSY " + refusal_in(line);
   for (; line != "END\r\n"; line = server.receive()) {
     std::string key = key_in_dump(line);
     if (key.empty() || key.size() > limits::kMemcachedKeyBytes) return refusal_in(line);

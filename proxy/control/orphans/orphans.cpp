@@ -299,7 +299,9 @@ bool OrphanFinder::count(std::string_view key, OrphanCount& counts) const {
   // The cluster keeps keys of its own on the servers of a shard. A former shard keeps its fence.
   const bool is_fence = key == cluster::kViewKey || key == cluster::kSequenceKey ||
                         key.starts_with(redis::kMigrationFenceKey);
-  const bool is_reserved = now_.pool->shards.empty() ? is_fence : key.starts_with("~q:");
+  // A memcached migration leaves marks.
+  const bool has_marks = !now_.pool->shards.empty() || !now_.pool->fence_item.empty();
+  const bool is_reserved = has_marks ? key.starts_with("~q:") : is_fence;
   // The record of a lease is on the server of its key, and expires by itself.
   const bool is_lease = key.starts_with(redis::kLeaseRecordPrefix);
   if ((is_reserved || is_lease) && !mutated(ControlMutation::kSweepOwnKeys)) return false;

@@ -1,17 +1,22 @@
 """The items of a memcached pool migrate with its ring, on real servers."""
 
 import base64
+import itertools
 import random
+import re
 import struct
 import threading
+import urllib.parse
 
-from harness import main, slow, wait_until
+from harness import connect, main, slow, wait_until
 from harness.links import Links
+from harness.tcp import TcpRelay
 from harness.threads import Threads
 from memcached.cache_client import GET, SET, SETQ, Cache
 from migration.migrations import MigrationTest
 
 KEYS = [b"key:%d" % number for number in range(300)]
+FENCE = re.compile(rb"~q%3Afence\S+")
 KEY = base64.b64encode(bytes(range(32))).decode()
 
 
@@ -67,6 +72,26 @@ class CheckedClients:
         return None if status == 1 else value
 
 
+class Growing(TcpRelay):
+    """Refuses the next `refusals` listings, as a newer memcached does while its hash table grows."""
+
+    def __init__(self, test, server):
+        self.refusals = 0
+        self.refused = set()
+        super().__init__(test, server.address)
+
+    def requests(self, pieces, number):
+        for piece in pieces:
+            if self.refusals and piece.startswith(b"lru_crawler metadump"):
+                self.refusals -= 1
+                self.refused.add(number)
+                piece = b"mn\r\n"
+            yield piece
+
+    def replies(self, pieces, number):
+        return (b"ERROR locked try again later\r\n" if number in self.refused else piece for piece in pieces)
+
+
 class MemcachedMigration(MigrationTest):
     TIMES = {"probe_timeout": "10s", "election_timeout": "800ms"}  # a busy machine is no fault
 
@@ -85,6 +110,12 @@ class MemcachedMigration(MigrationTest):
 
     def values(self, where):
         return self.cache(where).get(KEYS)
+
+    @staticmethod
+    def listing(address):
+        with connect(address) as client, client.makefile("rb") as lines:
+            client.sendall(b"lru_crawler metadump hash\r\n")
+            return b"".join(itertools.takewhile(lambda line: line.startswith(b"key="), lines))
 
     def assert_warm(self, member, servers, value=b"new"):
         """Checks that the pool has all keys, and that each is on one of `servers`."""
@@ -127,6 +158,12 @@ class MemcachedMigration(MigrationTest):
         self.assertEqual([binary.binary(GET, key) for key in odd[:20]], [[(0, b"new")]] * 20)
         self.assertNotIn([(0, b"old")], [binary.binary(GET, key) for key in odd[20:]])
 
+        for server in servers:
+            self.cache(server).set(b"~q:untold:targets", b"1")
+        self.assertNotIn(b"key=~q", wait_until(lambda: self.listing(members[1].proxy.address()), "a listing"))
+        counts = self.ok(members[0].cli("backend", "orphans"))
+        self.assertEqual([line.split()[2] for line in counts.splitlines()[:2]], ["0"] * 2, counts)
+
     def test_a_server_that_cannot_list_its_keys_is_named(self):
         servers = [self.memcached("-X"), self.memcached(), self.memcached("-C")]
         (member,) = self.found("a", {"protocol": "memcached", "backends": [one.address for one in servers[:2]]})
@@ -137,6 +174,23 @@ class MemcachedMigration(MigrationTest):
         self.ok(member.cli("backend", "add", servers[2].address, "--yes", "--no-migrate"))
         wait_until(lambda: member.state(servers[2].address) == "up", "the server to join")
         self.assertFalse(self.migration(member) or self.pool_status(member).get("last_migration"))
+
+    def test_a_server_whose_hash_table_grows_is_only_busy(self):
+        source = Growing(self, self.memcached())
+        (member,) = self.found("a", {"protocol": "memcached", "backends": [source.address]})
+        source.refusals = 100
+        plan = self.ok(member.cli("backend", "add", self.memcached().address, "--dry-run"))
+        self.assertIn(f"{source.address} is busy, so these numbers lack its keys", plan)
+
+    @slow
+    def test_a_source_that_loses_the_fence_restarts_the_copy(self):
+        (member,), (source,), new = self.start(1, **self.SLOW)
+        self.fill_slowly(member)
+        self.begin(member, "add", new.address)
+        direct = self.cache(source)
+        fence = wait_until(lambda: FENCE.search(self.listing(source.address)), "the fence", 60)[0]
+        self.assertEqual(direct.ask(b"delete " + urllib.parse.unquote_to_bytes(fence)), [b"DELETED"])
+        wait_until(lambda: self.migration(member).get("attempts") == 2, "the second attempt", 60)
 
     @slow
     def test_apply_replaces_a_server_of_an_encrypted_pool(self):

@@ -290,6 +290,10 @@ void CacheCopier::look_for_doubts() {
       throw keys::TransientError(label + " has been flushed");
     if (is_source && flushes_at > stat_of(stats, "uptime") + kSecondsBeforeUptime)
       throw keys::TransientError(label + " has got a flush_all whose delay has not passed");
+    // Without the fence, a proxy with an old map may have written. The read also keeps the item
+    // from eviction.
+    if (is_source && server.get(site_.pool->fence_item).empty())
+      throw keys::TransientError(label + " has lost the fence");
   });
 }
 

@@ -23,6 +23,7 @@ struct NodeItems {
   double arriving = 0;
   double arriving_bytes = 0;
   double old_copies = 0;
+  bool is_busy = false;          ///< it has listed no key
   std::optional<uint64_t> room;  ///< nullopt if the server is absent
 };
 
@@ -51,6 +52,7 @@ bool sample_items(const MigrationSite& site, size_t index, std::vector<NodeItems
       nodes[target].arriving_bytes += count * static_cast<double>(stat("bytes")) / items;
   }
   nodes[index].room = stat("limit_maxbytes") - std::min(stat("limit_maxbytes"), stat("bytes"));
+  nodes[index].is_busy = !is_listed;
   return !is_listed || seen == max_keys;
 }
 
@@ -88,8 +90,9 @@ MigrationSurvey survey_cache_migration(const MigrationSite& site) {
                          "; values above 1 MiB, and items that expire within 3 s, are not copied");
   for (size_t index = 0; index < nodes.size(); ++index) {
     const NodeItems& node = nodes[index];
-    if (!site.routes->nodes()[index].gets_copies || !node.room) continue;
     const std::string& label = site.servers[index].server().label;
+    if (node.is_busy) survey.lines.push_back(label + " is busy, so these numbers lack its keys");
+    if (!site.routes->nodes()[index].gets_copies || !node.room) continue;
     const auto bytes = static_cast<uint64_t>(node.arriving_bytes);
     survey.lines.push_back(fmt::format("{} receives {} with about {}, and has room for {}{}", label,
                                        text_of(node.arriving), base::format_bytes(bytes),
