@@ -92,19 +92,19 @@ bool renames_emulated_primary(const config::Change& change, const config::Settin
   });
 }
 
-/// Returns true if the change only writes or removes `db = 0`. A client of another database is
-/// then closed, so it misses no key silently.
+/// Returns true if the change only writes `db = 0`. A client of another database is then closed, so
+/// it misses no key silently. After a removal it would miss those that a migration has left behind.
 bool keeps_database(const config::Change& change, const config::Settings& running,
                     const config::Settings& wanted) {
-  const auto is_zero_in = [&change](const config::Settings& settings) {
-    return std::ranges::any_of(settings.pools, [&change](const config::PoolSettings& pool) {
+  const auto has_db = [&change](const config::Settings& settings, std::optional<uint32_t> db) {
+    return std::ranges::any_of(settings.pools, [&](const config::PoolSettings& pool) {
       return std::ranges::any_of(pool.backends, [&](const config::BackendSettings& entry) {
-        return entry.database() == 0 &&
+        return entry.db == db &&
                change.path == fmt::format("pool.{}.backends[{}].db", pool.name, entry.name);
       });
     });
   };
-  return change.path.ends_with("].db") && is_zero_in(running) && is_zero_in(wanted);
+  return change.path.ends_with("].db") && has_db(running, std::nullopt) && has_db(wanted, 0);
 }
 
 void add_listener_lines(const config::Settings& running, const config::PoolSettings& pool,

@@ -59,6 +59,9 @@ class Databases(MigrationTest):
             self.assertTrue(client.at_end())
         self.ok(a.cli("backend", "add", second.address, "--yes"))
         self.assertEqual((self.missing(a, 200), len(keys_on(first, 1))), ([], 100))
+        a.pools["p"]["backends"] = [first.address]
+        a.write_config()
+        self.assertIn("--allow-hidden-keys", a.proxy.reload().stderr)
 
     def test_without_a_db_the_plan_lists_each_database_and_knows_its_own_clients(self):
         (first,), (second,) = self.nodes(2)
