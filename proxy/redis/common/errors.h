@@ -27,7 +27,7 @@ inline constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Plea
 inline constexpr std::string_view kRepliesDoNotFit =
     "ERR the backends' replies do not fit together";
 inline constexpr std::string_view kCursorTooLong =
-    "ERR the backends' replies to SCAN have cursors that are too long for this pool: use KEYS, or "
+    "ERR the backends' replies to SCAN have cursors that are too long for this pool: "
     "scan each server directly";
 inline constexpr std::string_view kServersTooOld =
     "backend servers are too old: this pool needs Redis 7.0 or later";
