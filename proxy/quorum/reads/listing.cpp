@@ -24,7 +24,7 @@ constexpr uint64_t kServers = uint64_t{1} << 7;
 constexpr std::string_view kMoved = "TRYAGAIN keys have moved between backends: begin again";
 
 constexpr uint32_t kPartOfAll = 1000;  // keys per request when all keys are listed
-constexpr uint32_t kMovesOfFlush = 8;  // a flush fails if slots move more often
+constexpr uint32_t kMaxMoves = 8;      // a listing fails if slots move more often
 
 void append_type_or_nil(acceptor::Type type, std::string& out) {
   if (type == acceptor::Type::kNone) return wire::append_null(out, true);
@@ -153,7 +153,12 @@ uint64_t Listing::cursor() const {
 void Listing::begin(const Answers& answers) {
   const auto backends = table_->backends();
   if (backends.size() + 1 >= kServers) return end("ERR too many servers to be scanned");
-  if (wanted_.cursor == 0) {
+  const uint64_t over = wanted_.cursor / kPlaces / kLayouts % kServers;
+  const uint64_t server = wanted_.cursor / kPlaces / kLayouts / kServers;
+  const bool is_stale =
+      server != 0 && server < kServers && wanted_.cursor / kPlaces % kLayouts != layout_ % kLayouts;
+  if (is_stale && wanted_.with_types) return end(kMoved);
+  if (wanted_.cursor == 0 || is_stale) {
     for (size_t i = 0; i < backends.size() && passed_over_ == kNone; ++i) {
       const bool is_silent = backends[i].admitted() && !answers(backends[i].serial);
       if (is_silent) passed_over_ = static_cast<cluster::BackendIndex>(i);
@@ -166,12 +171,9 @@ void Listing::begin(const Answers& answers) {
       place_ = std::to_string(random_.below(kPlaces));
     }
   } else {
-    const uint64_t over = wanted_.cursor / kPlaces / kLayouts % kServers;
-    const uint64_t server = wanted_.cursor / kPlaces / kLayouts / kServers;
     if (server == 0 || server > backends.size() || over > backends.size()) {
       return end("ERR invalid cursor");
     }
-    if (wanted_.cursor / kPlaces % kLayouts != layout_ % kLayouts) return end(kMoved);
     if (over != 0) passed_over_ = static_cast<cluster::BackendIndex>(over - 1);
     server_ = server_from(server - 1);
     if (server_ == server - 1) place_ = std::to_string(wanted_.cursor % kPlaces);
@@ -194,7 +196,7 @@ bool Listing::have_slots_moved() const { return now_ != table_ && layout_of(*now
 
 void Listing::scan_again() {
   if (have_slots_moved()) {
-    if (++moves_ > kMovesOfFlush) return end(kMoved);
+    if (++moves_ > kMaxMoves) return end(kMoved);
     failed_.clear();
   }
   table_ = now_;
@@ -251,6 +253,7 @@ void Listing::on_answer(uint32_t tag, const acceptor::Answer* answer) {
       failed_.insert(table_->backends()[server_].serial);
       return scan_again();
     }
+    if (wanted_.kind != Kind::kScan && have_slots_moved()) return scan_again();
     return end("TRYAGAIN backend " + table_->backends()[server_].name + " cannot be scanned now");
   } else {
     on_part(*answer);
@@ -347,7 +350,7 @@ void Listing::go_on() {
     return end("ERR the server has too many keys to be scanned");
   }
   if (place_ == "0") server_ = server_from(size_t{server_} + 1);
-  if (wanted_.kind == Kind::kFlush && server_ == kNone && have_slots_moved()) return scan_again();
+  if (wanted_.kind != Kind::kScan && server_ == kNone && have_slots_moved()) return scan_again();
   const bool is_enough =
       wanted_.kind == Kind::kScan || (wanted_.kind == Kind::kRandomKey && !listed_.empty());
   if (!is_enough && server_ == kNone && wanted_.kind == Kind::kRandomKey && laps_++ == 0) {
@@ -383,7 +386,15 @@ void Listing::append_scan_reply(std::string& out) const {
 
 void Listing::append_reply(const cluster::ReplicaTable& now, std::string& out) const {
   ASSERT(is_done_);
-  if (&now != table_.get() && layout_of(now) != layout_) return wire::append_error(out, kMoved);
+  if (&now != table_.get() && layout_of(now) != layout_) {
+    if (wanted_.kind == Kind::kScan && !wanted_.with_types) {
+      // This cursor is the start of the first server, so the scan begins again.
+      wire::append_array(out, 2);
+      wire::append_bulk(out, std::to_string((kServers * kLayouts + layout_ % kLayouts) * kPlaces));
+      return wire::append_array(out, 0);
+    }
+    if (listed_.empty() || wanted_.kind != Kind::kRandomKey) return wire::append_error(out, kMoved);
+  }
   if (!error_.empty()) return wire::append_error(out, error_);
   switch (wanted_.kind) {
     case Kind::kScan: return append_scan_reply(out);

@@ -17,8 +17,8 @@
 //
 // A cursor has 53 bits, because some clients store cursors as floating point numbers. A SCAN can
 // skip one server that is unavailable at its start; any other unavailable server is an error. A
-// SCAN also fails, with TRYAGAIN, if the replicas of any slot have changed: it could miss keys that
-// have moved to a server that is already scanned.
+// listing begins again if the replicas of any slot have changed: it could miss keys that have moved
+// to a server that is already scanned. WITHTYPES gets TRYAGAIN instead, as a backup must know that.
 //
 //   bits 46..52  1 + the server's index          bits 39..45  1 + the skipped server's index
 //   bits 29..38  a hash of the slots' replicas   bits 0..28   the server's own cursor
@@ -138,7 +138,7 @@ class Listing final : public AbstractListing {
   void begin(const Answers& answers);
   /// Returns false, and ends the listing, if too few replicas of a slot can be scanned.
   bool require_replicas();
-  /// kFlush: begins again, with the current table and without the servers that have failed.
+  /// Begins again, with the current table and without the servers that have failed.
   void scan_again();
   bool have_slots_moved() const;
   void ask_part();
@@ -167,7 +167,7 @@ class Listing final : public AbstractListing {
   cluster::BackendIndex passed_over_ = kNone;
   std::string place_ = "0";
   uint32_t laps_ = 0;                        // kRandomKey: completed laps over all servers
-  uint32_t moves_ = 0;                       // kFlush: how often slots have moved
+  uint32_t moves_ = 0;                       // how often slots have moved
   std::set<cluster::BackendSerial> failed_;  // kFlush: the servers that are not scanned
   uint32_t checks_ = 0;
   std::deque<std::string> checking_;  // keys that need one more answer; by tag - 1

@@ -117,7 +117,9 @@ def scan(client):
         cursor, found = None, set()
         while cursor != b"0":
             is_first = cursor is None
-            cursor, more = connection.ask("SCAN", cursor or 0, "MATCH", client.key("*"), "COUNT", 100)
+            reply = connection.ask("SCAN", cursor or 0, "MATCH", client.key("*"), "COUNT", 100)
+            expect(reply if isinstance(reply, Error) else None, None, "the error of SCAN")
+            cursor, more = reply
             found.update(more)  # a key may come twice
             client.rest(0.5)
             if is_first:

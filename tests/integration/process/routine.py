@@ -105,7 +105,7 @@ class Routine(ShardsTest):
         self.certificate, self.certificate_of_servers = self.authority.issue(), self.authority.issue()
         self.replace_file("password", PASSWORDS[0])
         self.replace_file("users", "user default on >app ~* &* +@all")
-        self.nodes = [self.node() for _ in range(3 if mode == "quorum" else 2)]
+        self.nodes = [self.node() for _ in range(4 if mode == "quorum" else 2)]  # a drain needs a fourth
         self.pool = {
             "consistency": mode,
             "backends": self.backends(),

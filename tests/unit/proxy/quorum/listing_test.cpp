@@ -259,15 +259,34 @@ TEST_CASE("a server that falls silent in the middle of a SCAN is an error, and i
   CHECK(pool.ask({"SCAN", cursor, "COUNT", "10"}).starts_with("*2"));
 }
 
-TEST_CASE("a SCAN whose slots have other replicas, or another process, is to begin again") {
+TEST_CASE("a SCAN whose slots have other replicas, or another process, begins again") {
   Pool pool(3);
   for (const std::string& key : hundred()) pool.put(key, "abc");
   const std::string cursor = Pool::bulks_of(pool.ask({"SCAN", "0", "COUNT", "10"})).front();
   cluster::done(pool.map(), cluster::NoteIdentity{cluster::named(pool.map(), "c"), "run-c", "x"});
   cluster::admit(pool.map(), "c", 77);
   pool.rebuild();
-  CHECK(pool.ask({"SCAN", cursor}).starts_with("-TRYAGAIN keys have moved"));
+  CHECK(pool.ask({"SCAN", cursor, "WITHTYPES"}).starts_with("-TRYAGAIN keys have moved"));
+  CHECK(pool.ask({"SCAN", cursor}) == pool.ask({"SCAN", "0"}));
   CHECK(sorted(pool.scan("10")) == hundred());
+}
+
+TEST_CASE("a listing gives no error and misses no key if slots move while it runs") {
+  Pool pool(3);
+  pool.map().cluster_version = 4;
+  pool.rebuild();
+  for (const std::string& key : hundred()) pool.put(key, "abc");
+  bool moves = true;
+  pool.after_answers = [&] {
+    if (!std::exchange(moves, false)) return;
+    pool.map().backends.at(cluster::named(pool.map(), "c")).run_id += "x";
+    pool.rebuild();
+  };
+  CHECK(sorted(pool.scan("10")) == hundred());
+  moves = true;
+  CHECK(pool.ask({"DBSIZE"}) == ":100\r\n");
+  moves = true;
+  CHECK(pool.ask({"RANDOMKEY"}).starts_with("$"));
 }
 
 TEST_CASE("a SCAN also begins again after a restart that has kept the incarnation") {
@@ -278,7 +297,7 @@ TEST_CASE("a SCAN also begins again after a restart that has kept the incarnatio
   const std::string cursor = Pool::bulks_of(pool.ask({"SCAN", "0", "COUNT", "10"})).front();
   pool.map().backends.at(cluster::named(pool.map(), "c")).run_id = "x";
   pool.rebuild();
-  CHECK(pool.ask({"SCAN", cursor}).starts_with("-TRYAGAIN keys have moved"));
+  CHECK(pool.ask({"SCAN", cursor}) == pool.ask({"SCAN", "0"}));
 }
 
 TEST_CASE("a locked key is listed by what it holds after the lock") {
