@@ -31,7 +31,7 @@ void Interrupter::move(Session& session, bool is_suspect) {
   link::Link& pin = *session.pin;
   Interruption* interruption = add(pin);
   if (interruption == nullptr) return;
-  pin.retire();
+  pin.retire();  // a late CLIENT UNBLOCK must not hit the link's next user
   interruption->is_move = true;
   // A module's command may ignore CLIENT UNBLOCK.
   interruption->is_suspect = is_suspect && wire::find_command(interruption->words[0]) != nullptr;
@@ -89,9 +89,8 @@ bool Interrupter::take_back(Session& session) {
       !pin->pendings().back().is_blocking || !pin->sync.in_flight.empty()) {
     return has_steps;
   }
-  pin->retire();  // a late CLIENT UNBLOCK must not hit the link's next user
   if (std::exchange(session.holds_pin, false)) relay_.dialects.of(session).on_pin_lost(session);
-  interrupt(session);
+  move(session, false);
   return true;
 }
 
