@@ -116,8 +116,6 @@ class RedisDialect final : public relay::Dialect {
     return shared_.subscriptions.commands_of(session);
   }
   Wait await_messages(Session& session) override {
-    // During a switchover, a message may still be on its way from the former primary.
-    if (shared_.feeds.needs(session.listener_pool)) return Wait::kTransfer;
     return shared_.feeds.has_received_all(session) ? Wait::kNone : Wait::kQuestion;
   }
 

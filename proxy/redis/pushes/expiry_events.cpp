@@ -13,25 +13,9 @@ namespace quorate::redis {
 
 namespace {
 
-struct KeyEvent {
-  std::pair<std::string_view, std::string_view> key;  // the database, and the name
-  std::string_view name;
-};
-
-std::optional<KeyEvent> key_event_in(std::string_view bytes) {
-  constexpr std::string_view kOfKey = "__keyspace@";
-  constexpr std::string_view kOfEvent = "__keyevent@";
-  constexpr std::string_view kBehindDatabase = "__:";
+std::optional<KeyspaceEvent> event_in(std::string_view bytes) {
   const auto message = read_feed_message(bytes);
-  if (!message) return std::nullopt;
-  const std::string_view channel = message->channel;
-  const size_t end = channel.find(kBehindDatabase, kOfKey.size());
-  if (end == std::string_view::npos) return std::nullopt;
-  const std::string_view database = channel.substr(kOfKey.size(), end - kOfKey.size());
-  const std::string_view rest = channel.substr(end + kBehindDatabase.size());
-  if (channel.starts_with(kOfKey)) return KeyEvent{{database, rest}, message->payload};
-  if (channel.starts_with(kOfEvent)) return KeyEvent{{database, message->payload}, rest};
-  return std::nullopt;
+  return message ? read_keyspace_event(message->channel, message->payload) : std::nullopt;
 }
 
 /// Empties the queue. The views of the messages last until its next push() or compact().
@@ -48,14 +32,17 @@ void take_all(MessageQueue& queue, auto on_message, auto on_marker) {
 
 }  // namespace
 
-void keep_expiry_events(MessageQueue& former, MessageQueue& promoted) {
-  std::map<decltype(KeyEvent::key), std::vector<std::string_view>> ended;
+bool is_expiry(const KeyspaceEvent& event) {
+  return event.name == "expired" || event.name == "evicted";
+}
+
+void keep_expiry_events(MessageQueue& of_primary, MessageQueue& of_replica) {
+  std::map<std::pair<uint32_t, std::string_view>, std::vector<std::string_view>> ended;
   take_all(
-      former,
+      of_primary,
       [&](std::string_view message) {
-        const auto event = key_event_in(message);
-        if (event && (event->name == "expired" || event->name == "evicted"))
-          ended[event->key].push_back(message);
+        const auto event = event_in(message);
+        if (event && is_expiry(*event)) ended[{event->database, event->key}].push_back(message);
       },
       [](uint64_t) {});
   if (ended.empty()) return;
@@ -66,20 +53,21 @@ void keep_expiry_events(MessageQueue& former, MessageQueue& promoted) {
     for (const std::string_view message : std::exchange(events, {})) queue.push(message);
   };
   take_all(
-      promoted,
+      of_replica,
       [&](std::string_view message) {
-        const auto event = key_event_in(message);
-        const auto found = event && event->name == "del" ? ended.find(event->key) : ended.end();
+        const auto event = event_in(message);
+        const auto found =
+            event && event->name == "del" ? ended.find({event->database, event->key}) : ended.end();
         if (found == ended.end() || !replaced.insert(message).second) return rest.push(message);
         add_events(found->second, rest);
       },
       [&](uint64_t marker) { rest.push_marker(marker); });
 
-  promoted = {};
-  for (auto& [key, events] : ended) add_events(events, promoted);
+  of_replica = {};
+  for (auto& [key, events] : ended) add_events(events, of_replica);
   take_all(
-      rest, [&](std::string_view message) { promoted.push(message); },
-      [&](uint64_t marker) { promoted.push_marker(marker); });
+      rest, [&](std::string_view message) { of_replica.push(message); },
+      [&](uint64_t marker) { of_replica.push_marker(marker); });
 }
 
 }  // namespace quorate::redis

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "proxy/redis/pushes/fan_out.h"
+#include "proxy/redis/pushes/switchover_events.h"
 
 namespace quorate::redis {
 
@@ -25,17 +26,17 @@ class Feeds;
 
 class FeedMoves {
  public:
-  FeedMoves(Core& relay, Feeds& feeds, FanOut& fan_out)
-      : relay_(relay), feeds_(feeds), fan_out_(fan_out) {}
+  FeedMoves(Core& relay, Topics& topics, Feeds& feeds, FanOut& fan_out)
+      : relay_(relay), feeds_(feeds), fan_out_(fan_out), events_(relay, topics, feeds, fan_out) {}
 
   void begin(link::Backend& former, bool is_planned);
   /// Returns true if a feed of the pool moves. The former primary would lack a new subscription.
   bool any_in(uint32_t pool) const;
-  /// Returns true if a message of this backend's feed must not be delivered. `topic` is its channel
-  /// or pattern.
-  bool takes(const link::Backend& backend, std::string_view topic) {
-    return !moves_.empty() && judge(backend, topic);
+  /// Returns true if a message of this backend's feed must not be delivered now.
+  bool takes(const link::Backend& backend, const FeedMessage& message) {
+    return (!moves_.empty() || events_.any()) && judge(backend, message);
   }
+  void on_plan() { events_.on_plan(); }
   /// Publishes the marks of the moves whose subscriptions are all confirmed.
   void on_answered();
   void on_feed_lost(const link::Backend& backend);
@@ -55,12 +56,13 @@ class FeedMoves {
     bool is_complete() const { return former_has_mark && new_primary_has_mark; }
   };
 
-  bool judge(const link::Backend& backend, std::string_view topic);
+  bool judge(const link::Backend& backend, const FeedMessage& message);
   void end(const Move& move);
 
   Core& relay_;
   Feeds& feeds_;
   FanOut& fan_out_;
+  SwitchoverEvents events_;
   std::vector<Move> moves_;
 };
 

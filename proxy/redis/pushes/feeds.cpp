@@ -22,6 +22,7 @@ constexpr std::array<std::string_view, session::kTopicKinds> kUnsubscribe = {
 
 /// A quorum pool goes on without a feed that has not answered for this long.
 constexpr base::Duration kSilentFeed = std::chrono::milliseconds(500);
+constexpr base::Duration kLookAtHeldMessages = std::chrono::milliseconds(20);
 
 }  // namespace
 
@@ -124,7 +125,13 @@ bool Feeds::has_received_all(Session& session) {
       subscriber.unconfirmed.emplace_back(backend.number(), send_ping(backend));
     }
   }
-  if (await_removals(session) || shards_.await_messages(session)) return false;
+  if (await_removals(session)) return false;
+  if (moves_.any_in(session.listener_pool) || events_.any_in(session.listener_pool)) {
+    flushing_.push_back(session.id);
+    relay_.turn.wake_in(kLookAtHeldMessages);
+    return false;
+  }
+  if (shards_.await_messages(session)) return false;
   subscriber.has_pinged = false;
   return true;
 }
@@ -179,7 +186,6 @@ Feeds::Feed& Feeds::feed_of(const Backend& backend) {
   return *feed;
 }
 
-/// Returns false if the feed cannot be opened now.
 bool Feeds::open_feed(Backend& backend) {
   if (!backend.available()) return false;
   link::Link& link = backend.feed();
@@ -301,6 +307,7 @@ void Feeds::on_backend_ready(Backend& backend, const link::Link& link) {
 void Feeds::on_plan() {
   shards_.on_plan();
   events_.on_plan();
+  moves_.on_plan();
   quorum_.run();
   relay_.backends.for_each([this](Backend& backend) {
     if (backend.available()) revive(backend);
@@ -312,6 +319,7 @@ void Feeds::on_time() {
   shards_.on_time();
   events_.run();
   quorum_.run();
+  for (const base::SlabId id : std::exchange(flushing_, {})) relay_.clients.on_answer(id);
 }
 
 void Feeds::on_memory_renewed() {
@@ -398,7 +406,7 @@ void Feeds::on_feed_reply(Feed& feed, Backend& backend, std::string_view reply) 
     return on_answered(feed, backend, reply.substr(1, reply.find("\r\n") - 1));
   const auto message = read_feed_message(reply);
   if (!message) return on_answered(feed, backend, {});
-  if (moves_.takes(backend, message->topic)) return;
+  if (moves_.takes(backend, *message)) return;
   on_message(backend, *message);
   fan_out_.pace(backend.feed());
 }

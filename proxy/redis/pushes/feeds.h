@@ -66,7 +66,10 @@ class Feeds final : public Receiver {
   /// Wait::kQuestion.
   bool await_removals(Session& session);
 
-  // For FeedMoves, KeyspaceEvents and ShardFeeds.
+  // For FeedMoves, KeyspaceEvents, ShardFeeds and SwitchoverEvents.
+  /// Returns false if the feed cannot be opened now.
+  bool open_feed(link::Backend& backend);
+  void on_message(const link::Backend& backend, const FeedMessage& message);
   /// Opens the feed if the pool has subscribers, and subscribes to the topics that the feed lacks.
   void revive(link::Backend& backend);
   /// Returns the request's number. Sends a command about a channel of the proxy on an open feed.
@@ -143,7 +146,6 @@ class Feeds final : public Receiver {
   /// Subscribes to the topics that the feed lacks, as far as its queue has room.
   void catch_up(link::Backend& backend, Feed& feed);
   Feed& feed_of(const link::Backend& backend);
-  bool open_feed(link::Backend& backend);
   bool is_silent(const link::Backend& backend);
   /// Returns true if the pool copies its messages, and a majority of its feeds meets `counts`.
   bool has_majority(uint32_t pool, auto counts);
@@ -154,16 +156,16 @@ class Feeds final : public Receiver {
   bool await_confirmation(Session& session, const link::Backend& backend, const Topic& topic);
   void on_answered(Feed& feed, link::Backend& backend, std::string_view error);
   void on_feed_reply(Feed& feed, link::Backend& backend, std::string_view reply);
-  void on_message(const link::Backend& backend, const FeedMessage& message);
 
   Core& relay_;
   Topics& topics_;
   std::vector<std::unique_ptr<Feed>> feeds_;  // by backend
   FanOut fan_out_{relay_, topics_};
-  FeedMoves moves_{relay_, *this, fan_out_};
+  FeedMoves moves_{relay_, topics_, *this, fan_out_};
   ShardFeeds shards_{relay_, *this, fan_out_};
   KeyspaceEvents events_{relay_, *this, fan_out_};
   QuorumFeeds quorum_{relay_, fan_out_};
+  std::vector<base::SlabId> flushing_;  // sessions that wait for moves_ or events_
   std::string bytes_;
 };
 

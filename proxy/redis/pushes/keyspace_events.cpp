@@ -16,11 +16,6 @@ namespace {
 /// Events wait for a plan this much longer than commands do.
 constexpr base::Duration kTimeForPlan = std::chrono::seconds(10);
 
-bool may_bring_events(const Topic& topic) {
-  if (topic.kind == TopicKind::kChannel) return is_keyspace_channel(topic.name);
-  return topic.kind == TopicKind::kPattern && topic.name.find_first_of("_*?[\\") == 0;
-}
-
 /// Returns true if the plan gives the key to this server, or to its shard.
 bool is_server_of_key(const relay::ServingPlan& plan, const relay::BackendPlan& server,
                       std::string_view key) {
@@ -48,6 +43,11 @@ bool has_cut_over(const relay::MigrationPlan& before, const relay::MigrationPlan
 }
 
 }  // namespace
+
+bool may_bring_events(const Topic& topic) {
+  if (topic.kind == TopicKind::kChannel) return is_keyspace_channel(topic.name);
+  return topic.kind == TopicKind::kPattern && topic.name.find_first_of("_*?[\\") == 0;
+}
 
 // --- the plan ---
 
@@ -120,8 +120,11 @@ bool KeyspaceEvents::admits(const link::Backend& backend, const FeedMessage& mes
     return false;
   }
   const auto found = pools_.find(backend.pool());
-  if (found == pools_.end() || (!found->second.waits && found->second.judged.empty()))
-    return is_server_of_key(relay_.pools.plan(), server, event.key);
+  if (found == pools_.end() || (!found->second.waits && found->second.judged.empty())) {
+    // After a switchover, the plan lacks the former primary while its feed still counts.
+    const cluster::BackendId primary = relay_.primaries.primary_of(backend).number();
+    return is_server_of_key(relay_.pools.plan(), relay_.backends.plan_of(primary), event.key);
+  }
   Pool& pool = found->second;
   const auto feed = pool.feeds.find(backend.number());
   pool.waiting.push_back({.message = std::string(message.bytes),
@@ -164,6 +167,11 @@ void KeyspaceEvents::on_feed_lost(const link::Backend& backend) {
 }
 
 // --- the events that wait ---
+
+bool KeyspaceEvents::any_in(uint32_t pool) const {
+  const auto found = pools_.find(static_cast<cluster::PoolId>(pool));
+  return found != pools_.end() && found->second.bytes != 0;
+}
 
 void KeyspaceEvents::run() {
   for (auto& [id, pool] : pools_) run(id, pool);

@@ -25,6 +25,8 @@ namespace quorate::redis {
 
 class Feeds;
 
+bool may_bring_events(const Topic& topic);
+
 class KeyspaceEvents {
  public:
   KeyspaceEvents(Core& relay, Feeds& feeds, FanOut& fan_out)
@@ -42,6 +44,8 @@ class KeyspaceEvents {
   /// `request` is the number of the feed's last answered request.
   void on_answered(const link::Backend& backend, uint64_t request);
   void on_feed_lost(const link::Backend& backend);
+  /// Returns true if events of the pool wait.
+  bool any_in(uint32_t pool) const;
   /// Does the work that is due in all pools.
   void run();
 

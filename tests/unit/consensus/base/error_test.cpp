@@ -54,6 +54,7 @@ const std::map<ErrorKind, std::string_view> kTextsOfKinds = {
     {kNeedsReplicas,
      "refuses writes because of min-replicas-to-write: remove that line, as this pool gives the "
      "server no Redis replicas"},
+    {kNeedsNewerRedis, "is too old: a quorum or byzantine pool needs Redis 7.0 or later"},
     {kLeftToApply, "pool.a.min_up: 1 -> 2  (not applied: run quorate apply)"},
     {kNeedsNewProcess, "threads: 1 -> 2  (not applied: needs quorate upgrade, or a restart: why)"},
     {kNewDnsName, "pool.a.backends  (a new DNS name: moves keys, which do not migrate)"},
