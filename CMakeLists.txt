@@ -183,9 +183,6 @@ if(QUORATE_LTO)
     target_compile_options(${part} PRIVATE -Os -ffunction-sections)
   endforeach()
   target_compile_options(quorate_consensus PRIVATE -O1)  # the simulations need its inlining
-  foreach(part quorate_cli quorate_config quorate_drill)  # they run seldom, and mostly wait
-    target_compile_options(${part} PRIVATE ${COMPILE_QUICKLY})
-  endforeach()
   # These files of them do serve requests of quorum pools.
   set_source_files_properties(consensus/cluster/replica_table.cpp
     proxy/control/quorum/io/forwarding.cpp proxy/member/peers/peer_link.cpp
