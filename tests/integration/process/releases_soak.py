@@ -4,7 +4,9 @@ program of the last release. QUORATE_SECONDS (600) is the duration of the mixed 
 A cluster of the last release serves a quorum pool under load. Its proxies are then upgraded and
 downgraded at random, between the faults of quorum_soak.py. At last all proxies are upgraded, the
 cluster version rises, and a proxy that is too old for it is refused. Every history must be linearizable, all
-replicas must end up equal, and no proxy may stop or get a message that it cannot read."""
+replicas must end up equal, and no proxy may stop or get a message that it cannot read.
+
+A second cluster of the last release is upgraded in place. It then goes through the routine operations."""
 
 import os
 import random
@@ -13,7 +15,9 @@ import time
 
 import harness
 from harness import QUORATE, run, wait_until
+from harness.every_client import new_connection, pipeline, scan, script, transaction, values
 from harness.links import Links
+from process.routine import Routine
 from quorum.soak_faults import CLIENTS, SECONDS, Faults
 
 BEFORE = os.path.abspath(os.environ["QUORATE_BEFORE"])
@@ -116,6 +120,28 @@ class Soak(Faults):
         self.go_on(self.load, 2)
         self.judge(self.load, self.all, 0.8)
         self.wait_until_the_same(self.servers, seconds=120)
+
+
+class InPlace(Routine):
+    def begin(self, mode):
+        self.program = self.path("program")
+        os.symlink(BEFORE, self.program)
+        super().begin(mode)
+        self.start_load((pipeline, values, new_connection, scan, transaction, script))  # 0.3.0 moves no others
+        os.remove(self.program)
+        os.symlink(QUORATE, self.program)
+        self.upgrade_the_proxies()
+        version = self.a.member_status()["known_cluster_version"]
+        wait_until(
+            lambda: all(one.member_status()["cluster_version"] == version for one in self.members),
+            "the version to rise",
+            60,
+        )
+        self.assertEqual(self.load.check(), [], self.warnings())
+        self.load.stop()
+
+    def test_no_client_notices_an_operation_in_a_cluster_that_the_last_release_has_founded(self):
+        self.run_operations("all", with_long_ones=True)
 
 
 if __name__ == "__main__":

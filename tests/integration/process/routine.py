@@ -66,14 +66,16 @@ class Routine(ShardsTest):
     workers = 2
     reads_failures = False
 
-    def run_operations(self, mode, with_long_ones):
-        self.begin(mode)
+    def start_load(self, kinds):
         addresses = [(one.proxy.facts["pools"]["p"][0], None) for one in self.members[:2]]
         addresses += [(one.proxy.facts["pools"]["p"][1], self.authority.client()) for one in self.members[:2]]
-        kinds = [one for one in KINDS if mode != "quorum" or one is not keyspace_events]
-        self.load = EveryClient(addresses, kinds, password="app", database=0 if mode == "quorum" else 1)
+        self.load = EveryClient(addresses, kinds, password="app", database=0 if self.mode == "quorum" else 1)
         self.addCleanup(self.load.stop)
         self.assertEqual(self.load.check(), [], self.warnings())
+
+    def run_operations(self, mode, with_long_ones):
+        self.begin(mode)
+        self.start_load([one for one in KINDS if mode != "quorum" or one is not keyspace_events])
         for name, modes, is_long in OPERATIONS:
             if (
                 mode in modes
