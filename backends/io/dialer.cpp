@@ -62,6 +62,11 @@ bool parse_ip(const std::string& ip, uint16_t port, sockaddr_storage& address) {
          uv_ip6_addr(ip.c_str(), port, reinterpret_cast<sockaddr_in6*>(&address)) == 0;
 }
 
+uint64_t milliseconds_of(base::Duration timeout) {
+  const auto ms = std::chrono::ceil<std::chrono::milliseconds>(timeout).count();
+  return static_cast<uint64_t>(std::max<int64_t>(ms, 1));
+}
+
 }  // namespace
 
 std::string last_good_address(const Endpoint& endpoint) {
@@ -78,12 +83,12 @@ class Dialer::Attempt final : public Stream::Listener {
         injector_(party == tls::Party::kBackend ? FaultInjector::of(dialer.loop_) : nullptr),
         done_(std::move(done)) {}
 
-  void start(base::Duration timeout) {
+  void start(base::Duration timeout, base::Duration handshake_timeout) {
+    handshake_ms_ = milliseconds_of(handshake_timeout);
     uv_timer_init(dialer_.loop_, &timer_);
     timer_.data = request_.data = this;
-    const auto ms = std::chrono::ceil<std::chrono::milliseconds>(timeout).count();
     uv_update_time(dialer_.loop_);
-    time_out_in(static_cast<uint64_t>(std::max<int64_t>(ms, 1)));
+    time_out_in(milliseconds_of(timeout));
     if (const int refusal = injected_refusal(); refusal != 0) {
       cannot_connect(refusal);
       return finish_soon();
@@ -118,6 +123,7 @@ class Dialer::Attempt final : public Stream::Listener {
       stream.set_listener(dialer_.listener_);
       if (injector_ != nullptr) injector_->add(stream, fault_address());
       if (!endpoint_.tls) return finish(&stream);
+      time_out_in(std::max(time_left_ms(), handshake_ms_));
       shaker_ = std::make_unique<Handshaker>(
           stream, [this] { shake_hands(*shaker_); }, endpoint_.tls, party_, endpoint_.host);
       return shake_hands(*shaker_);
@@ -326,25 +332,28 @@ class Dialer::Attempt final : public Stream::Listener {
   std::vector<std::string> untried_;    // the next address is at the back
   Stream* stream_ = nullptr;            // while it connects
   std::unique_ptr<Handshaker> shaker_;  // has the stream after that
-  uint64_t deadline_ms_ = 0;            // on the clock of the loop
+  uint64_t handshake_ms_ = 0;
+  uint64_t deadline_ms_ = 0;  // on the clock of the loop
   bool resolving_ = false;
   bool has_addresses_ = false;  // the attempt no longer waits for the lookup
   bool finished_ = false;
   bool timer_closed_ = false;
 };
 
-void Dialer::dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done) {
-  dial(endpoint, timeout, tls::Party::kBackend,
-       [done = std::move(done)](Stream* stream, const base::Error& why, const tls::Peer&) {
-         done(stream, why);
-       });
+void Dialer::dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done,
+                          base::Duration handshake_timeout) {
+  auto* attempt = new Attempt(*this, endpoint, tls::Party::kBackend,
+                              [done = std::move(done)](Stream* stream, const base::Error& why,
+                                                       const tls::Peer&) { done(stream, why); });
+  attempts_.insert(attempt);
+  attempt->start(timeout, handshake_timeout);
 }
 
 void Dialer::dial(const Endpoint& endpoint, base::Duration timeout, tls::Party party,
                   DoneWithPeer done) {
   auto* attempt = new Attempt(*this, endpoint, party, std::move(done));
   attempts_.insert(attempt);
-  attempt->start(timeout);
+  attempt->start(timeout, {});
 }
 
 void Dialer::close() {

@@ -51,7 +51,9 @@ class Dialer {
   /// `done` is called once, later, never from within this call.
   void dial(const Endpoint& endpoint, base::Duration timeout, tls::Party party, DoneWithPeer done);
   /// Like dial(), for a server. The connection shows the faults of a drill (fault_injector.h).
-  void dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done);
+  /// Once the connection is accepted, a TLS handshake has at least `handshake_timeout`.
+  void dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done,
+                    base::Duration handshake_timeout = {});
   /// Abandons all attempts without calling their Done. The loop must run until the handles are
   /// closed.
   void close();

@@ -454,7 +454,8 @@ void Worker::open_link(link::Link& link) {
   dialer_.dial_backend(
       client::endpoint_of(backend), pool.limits.connect_timeout,
       [this, id = backend.id, opening = link.opening()](
-          io::Stream* stream, const base::Error& why) { on_dialed(id, opening, stream, why); });
+          io::Stream* stream, const base::Error& why) { on_dialed(id, opening, stream, why); },
+      pool.limits.busy_timeout);
 }
 
 void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, io::Stream* stream,

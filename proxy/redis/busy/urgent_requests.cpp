@@ -46,12 +46,11 @@ void UrgentRequests::on_reply(link::Link&, link::Pending& pending, const link::R
 }
 
 void UrgentRequests::on_link_closing(const link::Link& link, relay::LinkLoss loss) {
-  // The TLS handshake of a silent server runs into connect_timeout.
+  // The TLS handshake of a silent server runs into busy_timeout.
   may_send_again_ =
       loss == relay::LinkLoss::kUnwanted ||
       (loss == relay::LinkLoss::kGreeting && link.state() == link::LinkState::kConnecting &&
-       relay_.turn.now() - link.times.opened >=
-           relay_.backends.of(link).limits().connect_timeout / 2);
+       relay_.turn.now() - link.times.opened >= relay_.backends.of(link).limits().busy_timeout / 2);
 }
 
 void UrgentRequests::on_no_reply(link::Backend&, const link::Pending& pending, RequestEnd end) {

@@ -42,9 +42,12 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
   auto& pendings = link.pendings();
   if (link.state() == LinkState::kConnecting || link.state() == LinkState::kHandshake) {
     // A busy server's kernel still accepts connections, so the handshake gets busy_timeout.
+    // So does that of TLS, which the dialer makes while the link is still connecting.
+    const base::Duration for_tls =
+        backends_.plan_of(link.backend()).tls ? limits.busy_timeout : base::Duration{};
     base::Instant deadline =
         link.state() == LinkState::kConnecting
-            ? link.times.opened + limits.connect_timeout
+            ? link.times.opened + limits.connect_timeout + for_tls
             : std::max(link.times.opened, link.times.last_received) + limits.busy_timeout;
     if (!pendings.empty() && pendings.front().arrival != base::kNever) {
       deadline = std::min(deadline, backends_.deadline_of(pendings.front(), link));

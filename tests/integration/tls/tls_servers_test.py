@@ -167,6 +167,17 @@ class Traffic(TlsTest):
         server.start()
         wait_until(lambda: client.ask("SET", "k", 4) == b"OK", "a new connection")
 
+    def test_a_new_connection_waits_for_the_handshake_of_a_busy_server(self):
+        # A server is also busy when all blocked clients come to it at once, as after a switchover.
+        server = self.secured("--enable-debug-command", "yes")
+        proxy = self.proxy(self.pool(server, connect_timeout="500ms", busy_timeout="60s"))
+        client, blocked, subscriber = (self.client(proxy) for _ in range(3))
+        self.assertEqual(client.ask("RPUSH", "jobs", "one"), 1)
+        self.direct(server).send("DEBUG", "SLEEP", 1.2)
+        blocked.send("BLPOP", "jobs", 0)
+        self.assertEqual(subscriber.ask("SUBSCRIBE", "news"), [b"subscribe", b"news", 1])
+        self.assertEqual(blocked.read(), [b"jobs", b"one"])
+
     @slow
     def test_a_busy_server_that_shakes_no_hands_is_not_ejected(self):
         busy, dead = self.secured(), self.secured()
