@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "consensus/base/release.h"
 
@@ -126,8 +127,12 @@ Records::Sealed Records::seal(std::span<const iovec> pieces, size_t skip, char* 
     progress_.owes_update = false;
   }
   Source source(pieces.data(), skip);
+  // memcached reads a value that spans records only to its end. It overlooks further requests in
+  // that record until the next one arrives, so the last byte gets a record of its own.
+  const bool was_long = std::exchange(is_long_write_, !is_server_ && total > max_plain_bytes_);
+  const size_t apart = (is_long_write_ || was_long) && skip + taken == total ? 1 : 0;
   for (size_t left = taken; left > 0;) {
-    const size_t size = std::min<size_t>(left, max_plain_bytes_);
+    const size_t size = std::min<size_t>(left > apart ? left - apart : left, max_plain_bytes_);
     end = seal_record(RecordType::kData, source, size, end);
     left -= size;
   }

@@ -122,7 +122,8 @@ class Records {
   const Suite suite_;
   const uint16_t max_plain_bytes_;
   const bool is_server_;
-  uint8_t updates_ = 0;  // in this open()
+  bool is_long_write_ = false;  // the last one to a server; its rest may come as another write
+  uint8_t updates_ = 0;         // in this open()
   struct {
     uint8_t empty_records;
     uint8_t warnings;

@@ -15,6 +15,7 @@ from harness import HOST, QUORATE, Server, connect, effort, free_port, run, slow
 from harness.certificates import Authority
 from harness.resp import Error, Resp, encode
 from harness.shards import ShardsTest
+from memcached.cache_client import Cache
 from tls.wiretap import Wiretap
 
 MUTUAL = ("--tls-auth-clients", "yes")
@@ -152,6 +153,14 @@ class Traffic(TlsTest):
         self.assertTrue(says(member.proxy.address(), b"get k\r\n", len(stored)) == stored)
         for server in servers:
             wait_until(lambda: says(server.address, b"mg k\r\n", 2, self.ca.client(self.own)) == b"HD", "the copy")
+
+    def test_memcached_answers_the_request_behind_a_large_value(self):
+        server = self.memcached(tls=self.server_certificate)
+        cache = Cache(self, self.proxy(self.pool(server, protocol="memcached")).address())
+        for size in 17_000, 40_000, 70_000, 900_000:
+            self.assertEqual(
+                cache.ask(b"set k 0 0 %d\r\n%s\r\ndelete k" % (size, b"x" * size)), [b"STORED", b"DELETED"]
+            )
 
     def test_a_killed_server_leaves_a_sent_write_unknown_and_a_later_one_not_executed(self):
         server = self.secured()
