@@ -81,9 +81,9 @@ class CheckOnline(harness.Test):
 
     @slow
     def test_a_memcached_with_an_auth_file_is_accepted(self):
-        address = self.memcached("-Y", self.write("users", "app:secret\n")).address
-        for password, state in [("secret", "^ok$"), ("wrong", "^CLIENT_ERROR")]:
-            server = {"address": address, "user": "app", "password": password}
+        address = self.memcached("-Y", self.write("users", "app:secret\nu:pw\n")).address
+        for user, password, state in ("app", "secret", "^ok$"), ("u", "pw", "^ok$"), ("app", "wrong", "^CLIENT_ERROR"):
+            server = {"address": address, "user": user, "password": password}
             states = self.check(server, protocol="memcached", connect_timeout="2s")
             self.assertRegex(states[address], state)
 

@@ -264,9 +264,8 @@ Inspection inspect_memcached(const config::BackendSettings& backend, base::Durat
   server.set_max_reply_bytes(wire::kBinaryHeaderBytes + kLongestAnswer);
   Inspection inspection =
       backend.user.empty() ? inspect_text(server) : inspect_binary(server, backend);
-  // A server with an auth file is silent: it waits for the end of a line.
-  if (!backend.user.empty() &&
-      base::tells_of(inspection.problem, base::ErrorKind::kNoAnswerWithin) &&
+  // A server with an auth file is silent, or takes a byte of the login for the end of a line.
+  if (!backend.user.empty() && !inspection.problem.empty() &&
       wants_text_login(backend.address, timeout)) {
     inspection = inspect_with_text_login(backend, timeout);
   }
