@@ -19,13 +19,19 @@ constexpr size_t kOwedAtOnce = 256;
 void MigrationInvalidator::adopt(const Config& config, base::Instant now) {
   routes_ = config.routes;
   max_bytes_ = config.max_bytes;
-  // A former primary is flushed before it serves again, so it is owed nothing.
   std::map<cluster::BackendId, Server> before = std::exchange(servers_, {});
   for (const CacheServer& node : config.servers) {
     Server& server = servers_[node.id] = std::move(before[node.id]);
+    before.erase(node.id);
     server.node = node;
     server.owed.set_bound(max_bytes_ / 2 / config.servers.size());
     server.needs_report = server.needs_report && routes_ != nullptr;
+  }
+  // A former primary is flushed before it serves again, but its replicas may have its old values.
+  for (auto& [id, former] : before) {
+    if (former.is_owed_flush) ended_.push_back({0, id, {.kind = Write::Kind::kFlush}});
+    while (!former.owed.empty())
+      ended_.push_back({0, id, {.kind = Write::Kind::kRemove, .key = former.owed.take().key}});
   }
   const auto is_current = [this](const CacheServer& node) {
     return servers_.contains(node.id) && servers_.at(node.id).node == node;
