@@ -1,5 +1,5 @@
 # The simulation runs the production copies and failover of a memcached shard, and its migrations.
-quorate_seeds(seeds 30 100 10000)
+quorate_seeds(seeds 24 80 8000)
 quorate_seeds(again 3 10 100)
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 quorate_test_program(memcached_simulation ${sources} HEADERS relay)

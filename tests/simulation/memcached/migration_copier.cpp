@@ -33,8 +33,16 @@ void MigrationWorld::advance_runner() {
   if (output.ends_copier) copier_.reset();
   if (output.new_copier) {
     copier_ = std::make_shared<Copier>(Copier{output.new_copier});
-    for (const control::MigrationRoutes::Node& node : copier_->routes->nodes())
+    for (const control::MigrationRoutes::Node& node : copier_->routes->nodes()) {
+      if (const cluster::Shard* shard = pool().find_shard(node.name)) {
+        for (const cluster::ShardReplica& replica : shard->replicas) {
+          const cluster::Backend& backend = map->backends.at(replica.server.backend);
+          if (backend.state != cluster::BackendState::kEjected)
+            copier_->replicas.emplace(copier_->servers.size(), server_at(backend));
+        }
+      }
       copier_->servers.push_back(server_at(*cluster::server_of_node(*map, pool(), node.name)));
+    }
   }
   if (output.task) start_task(*output.task);
   if (output.report) commit(*output.report);
@@ -88,9 +96,9 @@ void MigrationWorld::plan_step(const control::CopierTask& task, size_t node) {
     Server& server = servers_[copier.servers[node]];
     CacheModel& model = server.model;
     if (!server.is_up || server.outages != copier.outages.at(node)) return "a server is down";
-    const std::string report(memcached::kMigrationReport);
     const std::string mark(memcached::kCopyMark);
     switch (task.step) {
+      case CopierStep::kConnect: copier.run_ids[node] = model.run_id(); break;
       case CopierStep::kRaiseFence:
         copier.flushes[node] = model.flushes();
         model.store("~q:fence", "", 0, now()).flags = task.epoch;
@@ -98,24 +106,15 @@ void MigrationWorld::plan_step(const control::CopierTask& task, size_t node) {
       case CopierStep::kCopyAll: model.store(mark, std::to_string(task.epoch), 0, now()); break;
       case CopierStep::kStopCopies: model.remove(mark); break;
       case CopierStep::kLookForDoubts: return look_for_doubts(node);
-      case CopierStep::kFlushIfReported:
-        if (const Item* item = model.find(report, now());
-            item != nullptr && std::exchange(copier.reports[node], item->value) != item->value) {
-          say("the runner flushes the new owners");
-          ++counts[kLateReports];
-          for (size_t owner = 0; owner < copier.servers.size(); ++owner) {
-            if (!copier.routes->nodes()[owner].is_owner) continue;
-            if (!servers_[copier.servers[owner]].is_up) return "a new owner is down";
-            servers_[copier.servers[owner]].model.flush();
-          }
-        }
-        break;
+      case CopierStep::kFlushIfReported: return flush_if_reported(node);
       case CopierStep::kCleanUp:
       case CopierStep::kDeleteCopies:
-        for (const std::string& key : keys_) {
-          if (copier.routes->is_copy_at(key, node)) model.remove(key);
-        }
-        break;
+        if (!copier.routes->nodes()[node].gets_copies) break;
+        return for_each_server(node, [&](CacheModel& one) {
+          for (const std::string& key : keys_) {
+            if (copier.routes->is_copy_at(key, node)) one.remove(key);
+          }
+        });
       default: break;
     }
     return "";
@@ -125,6 +124,34 @@ void MigrationWorld::plan_step(const control::CopierTask& task, size_t node) {
     servers_[copier_->servers[node]].model.remove(std::string(memcached::kMigrationReport));
     return "";
   });
+}
+
+std::string MigrationWorld::for_each_server(size_t node,
+                                            const std::function<void(CacheModel&)>& visit) {
+  std::vector<size_t> numbers = {copier_->servers[node]};
+  for (const auto& [its_node, replica] : copier_->replicas) {
+    if (its_node == node) numbers.push_back(replica);
+  }
+  for (const size_t number : numbers) {
+    if (!servers_[number].is_up) return "a server is down";
+    visit(servers_[number].model);
+  }
+  return "";
+}
+
+std::string MigrationWorld::flush_if_reported(size_t node) {
+  const Item* report =
+      servers_[copier_->servers[node]].model.find(std::string(memcached::kMigrationReport), now());
+  if (report == nullptr || std::exchange(copier_->reports[node], report->value) == report->value)
+    return "";
+  say("the runner flushes the new owners");
+  ++counts[kLateReports];
+  for (size_t owner = 0; owner < copier_->servers.size(); ++owner) {
+    if (!copier_->routes->nodes()[owner].is_owner) continue;
+    std::string failure = for_each_server(owner, [](CacheModel& model) { model.flush(); });
+    if (!failure.empty()) return failure;
+  }
+  return "";
 }
 
 std::string MigrationWorld::look_for_doubts(size_t node) {
@@ -177,7 +204,8 @@ void MigrationWorld::work(const std::shared_ptr<Copier>& copier) {
   if (failure.empty() && is_copying)
     return after(within(2 * latency_ + 5ms), [this, copier] { work(copier); });
   using End = control::CopierResult::End;
-  runner_->on_result({failure.empty() ? End::kDone : End::kFailed, failure}, now());
+  runner_->on_result({failure.empty() ? End::kDone : End::kFailed, failure, copier->run_ids},
+                     now());
   advance_runner();
 }
 

@@ -1,6 +1,7 @@
 #include "tests/simulation/memcached/migration_world.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "consensus/base/assert.h"
@@ -14,10 +15,6 @@ using memcached::Write;
 
 namespace {
 
-cluster::BackendSpec spec_of(const std::string& name, size_t server) {
-  return {.name = name, .address = "server:" + std::to_string(server + 1)};
-}
-
 ring::PlacementSpec small_ring() { return {.points = 8}; }
 
 }  // namespace
@@ -26,7 +23,8 @@ MigrationWorld::MigrationWorld(uint64_t seed, bool verbose)
     : EventQueue(base::Instant(100s), verbose, 2'000'000),
       random_(seed),
       latency_(std::array{1ms, 10ms, 40ms}[random_.below(3)]),
-      change_(std::array{"add", "remove", "replace"}[random_.below(3)]),
+      has_shards_(random_.below(4) == 0),
+      change_(std::array{"add", "remove", "replace"}[random_.below(has_shards_ ? 2 : 3)]),
       planned_faults_(std::array<uint64_t, 6>{0, 0, 0, 1, 2, 4}[random_.below(6)]),
       strikes_at_cutover_(random_.below(4) == 0),
       has_ambush_(random_.below(4) == 0),
@@ -35,7 +33,8 @@ MigrationWorld::MigrationWorld(uint64_t seed, bool verbose)
 }
 
 std::string MigrationWorld::describe() const {
-  return "a migration to " + change_ + " a server, " + std::to_string(latency_ / 1ms) + " ms";
+  return "a migration to " + change_ + (has_shards_ ? " a shard, " : " a server, ") +
+         std::to_string(latency_ / 1ms) + " ms";
 }
 
 base::Duration MigrationWorld::within(base::Duration max) {
@@ -67,13 +66,15 @@ void MigrationWorld::run() {
   found_pool();
   tick();
   for (int i = 0; i < 12; ++i) plan_burst(now() + within(12s), 12ms + 4 * latency_);
-  for (uint64_t i = 0; i < planned_faults_; ++i) after(within(10s), [this] { strike(); });
+  // The replica of a new shard joins first.
+  const base::Duration length = has_shards_ ? 14s : 10s;
+  for (uint64_t i = 0; i < planned_faults_; ++i) after(within(length), [this] { strike(); });
   if (random_.below(10) == 0) {
     after(within(6s), [this, id = pool().migration->id] {
       commit(cluster::CancelMigration{kPool, id});
     });
   }
-  run_for(12s);
+  run_for(length + 2s);
   for (int waited = 0; pool().migration || now() < calm_at_ + 4s; ++waited) {
     if (waited == 200) throw Violation{"the migration does not end, long after all faults"};
     plan_burst(now(), 1s);
@@ -83,14 +84,26 @@ void MigrationWorld::run() {
   check_end();
 }
 
+std::vector<cluster::BackendSpec> MigrationWorld::specs_of(size_t node) const {
+  const std::string name(1, static_cast<char>('a' + node));
+  const auto address_of = [](size_t server) { return "server:" + std::to_string(server + 1); };
+  std::vector<cluster::BackendSpec> specs = {{.name = name, .address = address_of(node)}};
+  if (has_shards_)
+    specs.push_back({.name = name + "2", .address = address_of(node + kNodes), .shard = name});
+  return specs;
+}
+
 /// Makes the pool and its items, and begins the migration.
 void MigrationWorld::found_pool() {
   commit(cluster::RaiseVersion{4});
   cluster::DefinePool define{.spec = {.name = "p", .protocol = cluster::Protocol::kMemcached},
-                             .backends = {spec_of("a", 0), spec_of("b", 1)}};
+                             .backends = {}};
   define.spec.placement = small_ring();
-  if (change_ == "remove") define.backends.push_back(spec_of("c", 2));
+  if (has_shards_) define.spec.consistency = cluster::Consistency::kAsync;
+  for (size_t node = 0; node < (change_ == "remove" ? 3 : 2); ++node)
+    std::ranges::copy(specs_of(node), std::back_inserter(define.backends));
   commit(define);
+  open_shards();
   for (uint64_t i = 0, count = 2 + random_.below(2); i < count; ++i) {
     proxies_.emplace_back().number = static_cast<int>(i);
     start_proxy(proxies_.back());
@@ -102,33 +115,36 @@ void MigrationWorld::found_pool() {
   if (change_ == "remove") {
     begin.ring.nodes.pop_back();
   } else {
-    begin.added = {spec_of("c", 2)};
+    begin.added = specs_of(2);
     if (change_ == "add") begin.ring.nodes.push_back({"c", 1, "c"});
     begin.ring.nodes.back().holder = "c";
   }
   const Map before = map_;
   commit(begin);
   ASSERT(pool().migration.has_value());
-  if (!begin.added.empty()) {
-    commit(cluster::ReadyBackend{
-        map_->find_backend(kPool, "c")->serial, cluster::Cause::kEvidence, {cluster::MemberId{1}}});
-  }
+  check_health();
+  store_items(*before);
+  if (proxies_[0].deaf_since == base::kNever) return;
+  commit(cluster::EndSession{proxies_[0].session, cluster::SessionEnd::kLost});
+  calm_at_ = now() + within(20s);
+  at(calm_at_, [this] { proxies_[0].deaf_since = proxies_[0].lease_until = base::kNever; });
+}
+
+void MigrationWorld::store_items(const cluster::ClusterMap& before) {
   cluster::ClusterMap done = *map_;
   cluster::complete_migration(done, kPool);
   for (size_t i = 0, count = 2 + random_.below(3); keys_.size() < count; ++i) {
     ASSERT(i < 1000);
     const std::string key = (i % 2 == 0 ? "key" : "key ") + std::to_string(i);
-    if (owner_of(*before, key) == owner_of(done, key)) continue;
+    if (owner_of(before, key) == owner_of(done, key)) continue;
     // The target has an old copy from an earlier ring.
-    servers_[owner_of(*before, key)].model.store(key, "1", 1000, now()).flags = 1;
-    servers_[owner_of(done, key)].model.store(key, "0", 0, now());
+    for (size_t first = 0; first < (has_shards_ ? kServers : kNodes); first += kNodes) {
+      servers_[first + owner_of(before, key)].model.store(key, "1", 1000, now()).flags = 1;
+      servers_[first + owner_of(done, key)].model.store(key, "0", 0, now());
+    }
     acknowledged_.push_back({.key = keys_.size(), .version = 1, .proxy = -1});
     keys_.push_back(key);
   }
-  if (proxies_[0].deaf_since == base::kNever) return;
-  commit(cluster::EndSession{proxies_[0].session, cluster::SessionEnd::kLost});
-  calm_at_ = now() + within(20s);
-  at(calm_at_, [this] { proxies_[0].deaf_since = proxies_[0].lease_until = base::kNever; });
 }
 
 group::Outcome MigrationWorld::commit(const cluster::Change& change) {
@@ -157,13 +173,17 @@ void MigrationWorld::tick() {
     renew_lease(proxy);
     if (proxy.deaf_since != base::kNever) continue;
     if (!map_->sessions.contains(proxy.session)) open_session(proxy);
-    if (proxy.map->pools.at(kPool).epoch != pool().epoch) {
+    if (!is_up_to_date(proxy)) {
       after(within(200ms), [this, &proxy] { adopt(proxy); });
     } else if (proxy.open_writes.empty() || proxy.open_writes.begin()->first >= awaited) {
       note(proxy);
     }
   }
   note(voter_);
+  if (has_shards_) {
+    check_health();
+    step_failover();
+  }
   advance_runner();
   after(100ms, [this] { tick(); });
 }
@@ -174,11 +194,14 @@ void MigrationWorld::check_end() {
     for (Proxy& proxy : proxies_) read(proxy, key);
   }
   run_for(1s);
+  check_replicas();
   ++counts[pool().last_migration.is_done ? kMigrations : kCancelledMigrations];
   if (faults_ != 0) return;
   for (size_t server = 0; server < kServers && pool().last_migration.is_done; ++server) {
     const Item* item = servers_[server].model.find(keys_.back(), now());
-    if (server != owner_of(*map_, keys_.back())) {
+    const size_t owner = owner_of(*map_, keys_.back());
+    if (server == owner + kNodes) continue;
+    if (server != owner) {
       if (item != nullptr) throw Violation{"a source has kept its old copy"};
     } else if (item == nullptr || item->expires > base::Instant(1102s)) {
       throw Violation{"an item or its lifetime has not migrated"};
@@ -252,6 +275,7 @@ void MigrationWorld::start_proxy(Proxy& proxy) {
   }
   proxy.replies.clear();
   proxy.open_writes.clear();
+  proxy.shards = {};
   proxy.invalidator = std::make_unique<memcached::MigrationInvalidator>(random_.next());
   proxy.deaf_since = proxy.lease_until = base::kNever;
   commit(cluster::EndSession{proxy.session, cluster::SessionEnd::kLost});
@@ -260,21 +284,29 @@ void MigrationWorld::start_proxy(Proxy& proxy) {
   adopt(proxy);
 }
 
+bool MigrationWorld::is_up_to_date(const Proxy& proxy) const {
+  const cluster::Pool& known = proxy.map->pools.at(kPool);
+  return known.epoch == pool().epoch &&
+         std::ranges::equal(known.shards, pool().shards, {}, &cluster::Shard::index,
+                            &cluster::Shard::index);
+}
+
 void MigrationWorld::adopt(Proxy& proxy) {
-  if (proxy.deaf_since != base::kNever ||
-      (proxy.map != nullptr && proxy.map->pools.at(kPool).epoch == pool().epoch)) {
-    return;
-  }
+  if (proxy.deaf_since != base::kNever || (proxy.map != nullptr && is_up_to_date(proxy))) return;
   proxy.map = map_;
   std::map<cluster::BackendSerial, cluster::BackendId> ids;
   memcached::MigrationInvalidator::Config config{.routes = {}, .servers = {}, .max_bytes = 100'000};
   if (random_.below(4) == 0) config.max_bytes = 1000;  // there is room for one owed key
   for (const auto& [serial, backend] : map_->backends) {
     ids[serial] = static_cast<cluster::BackendId>(server_at(backend));
-    config.servers.push_back({.id = ids[serial], .serial = serial});
+    if (const cluster::Shard* shard = cluster::shard_of(*map_, backend);
+        shard == nullptr || shard->primary.backend == serial) {
+      config.servers.push_back({.id = ids[serial], .serial = serial});
+    }
   }
   config.routes = control::item_routes_of(*map_, pool(), ids);
   say("proxy %d adopts epoch %d", proxy.number, static_cast<int>(pool().epoch));
+  adopt_shards(proxy);
   proxy.invalidator->adopt(config, now());
   carry_out(proxy);
 }
@@ -286,15 +318,21 @@ void MigrationWorld::carry_out(Proxy& proxy) {
              at(now(), [this, &proxy] { carry_out(proxy); });
            });
   for (const auto& ended : std::exchange(proxy.invalidator->ended(), {})) {
+    if (const auto& shard = proxy.shards[ended.server % kNodes])
+      shard->on_ended(ended.write, ended.server, now());
     if (const auto reply = proxy.replies.extract(ended.ticket)) reply.mapped()();
   }
-  const base::Instant deadline = std::max(now(), proxy.invalidator->next_deadline());
+  const base::Instant deadline =
+      std::max(now(), std::min(carry_out_shards(proxy), proxy.invalidator->next_deadline()));
   if (deadline >= proxy.timer) return;
   proxy.timer = deadline;
   at(deadline, [this, &proxy, deadline] {
     if (proxy.timer != deadline) return;
     proxy.timer = base::kNever;
     proxy.invalidator->on_time(now());
+    for (const auto& shard : proxy.shards) {
+      if (shard != nullptr) shard->on_time(now());
+    }
     carry_out(proxy);
   });
 }
@@ -353,6 +391,7 @@ void MigrationWorld::write(Proxy& proxy, size_t key, bool removes) {
           {key, std::stoull(version), proxy.number, now(), is_doubted, is_deaf});
       for (Proxy& other : proxies_) read(other, key);
     };
+    if (const auto& shard = proxy.shards[server % kNodes]) shard->on_ended(told, id, now());
     if (const auto ticket = proxy.invalidator->on_ended(told, id, now())) {
       proxy.replies[ticket] = acknowledge;
     } else {
@@ -362,13 +401,15 @@ void MigrationWorld::write(Proxy& proxy, size_t key, bool removes) {
   };
   if (is_fenced(proxy, server) || !send(proxy, server, execute, on_reply)) return;
   ++proxy.open_writes[fence];
+  if (const auto& shard = proxy.shards[server % kNodes]) shard->on_sent(told, id, now());
   proxy.invalidator->on_sent(told, id);
   carry_out(proxy);
 }
 
 bool MigrationWorld::binds(const Acknowledged& write, const Proxy& reader) const {
   const bool is_deaf = reader.deaf_since != base::kNever;
-  if (write.is_lost || (has_lost_fence_ && (write.is_deaf || is_deaf))) return false;
+  if (write.is_lost || ((has_lost_fence_ || has_failed_over_) && (write.is_deaf || is_deaf)))
+    return false;
   if (!write.is_doubted || is_calm_ || faults_ == 0) return true;
   // Only the new owners are reported.
   return faults_ == 1 && link_faults_ == 1 && !write.is_deaf && !is_deaf &&
@@ -409,18 +450,31 @@ void MigrationWorld::read(Proxy& proxy, size_t key) {
     if (faults == faults_) check_item(proxy, server, key, least);
     return std::string("END");
   };
-  if (!is_fenced(proxy, server)) send(proxy, server, execute, [](std::string_view) {});
+  if (is_fenced(proxy, server) || !send(proxy, server, execute, [](std::string_view) {})) return;
+  if (const auto& shard = proxy.shards[server % kNodes];
+      shard != nullptr && random_.below(2) == 0) {
+    shard->warm(keys_[key], now());
+    at(now(), [this, &proxy] { carry_out(proxy); });
+  }
 }
 
 // --- faults ---
 
-void MigrationWorld::strike() {
-  Proxy& proxy = proxies_[random_.below(proxies_.size())];
-  const size_t server = random_.below(kServers);
-  const base::Instant end = now() + within(random_.below(2) == 0 ? 400ms : 8s);
+void MigrationWorld::count_fault(base::Instant end) {
   calm_at_ = std::max(calm_at_, end);
   ++faults_;
-  const uint64_t kind = random_.below(9);
+  // No reply waits for the deletes at the replicas.
+  for (Acknowledged& one : acknowledged_)
+    one.is_doubted = one.is_doubted || (has_shards_ && now() <= one.at + latency_);
+}
+
+void MigrationWorld::strike() {
+  Proxy& proxy = proxies_[random_.below(proxies_.size())];
+  const size_t server = random_.below(has_shards_ ? kServers : kNodes);
+  const base::Instant end = now() + within(random_.below(2) == 0 ? 400ms : 8s);
+  count_fault(end);
+  const uint64_t kind = random_.below(has_shards_ ? 12 : 9);
+  if (kind > 8) return drain(server % kNodes, end);
   if (kind < 4) return disturb_link(proxy, server, end);
   if (kind < 6) return take_down(server, end);
   if (kind == 6) {
@@ -448,14 +502,20 @@ void MigrationWorld::ambush() {
   cluster::complete_migration(done, kPool);
   const size_t key = keys_.size() - 1;
   const base::Instant end = now() + 4s + within(4s);
-  calm_at_ = std::max(calm_at_, end);
-  ++faults_;
+  count_fault(end);
   disturb_link(proxies_.back(), owner_of(done, keys_[key]), end);
   write(proxies_.back(), key, false);
   after(3700ms, [this, key] { read(proxies_.front(), key); });
+  if (has_shards_) {
+    after(within(1s), [this, key] { read(proxies_.front(), key); });
+    after(within(3s), [this, target = owner_of(done, keys_[key]), end] {
+      count_fault(end);
+      drain(target % kNodes, end);
+    });
+  }
   if (random_.below(2) == 0) return;
   after(2 * latency_, [this, source = owner_of(*map_, keys_[key]), end] {
-    ++faults_;
+    count_fault(end);
     take_down(source, end);
   });
 }
@@ -481,6 +541,7 @@ void MigrationWorld::take_down(size_t number, base::Instant end) {
   say("server %zu is down, kind %d", number, static_cast<int>(kind));
   ++counts[kKills];
   ++server.outages;
+  server.ejected_at = now() + 200ms + within(1s);
   has_lost_fence_ = has_lost_fence_ || kind == 2;
   for (Proxy& proxy : proxies_) reset(proxy.connections[number]);
   reset(voter_.connections[number]);

@@ -1,12 +1,15 @@
 // MigrationWorld: one migration of a memcached pool, determined by a seed. The production map,
-// MigrationRunner, CacheAttempt, MigrationInvalidator and CacheWarmer run against CacheModel.
+// MigrationRunner, CacheAttempt, MigrationInvalidator and CacheWarmer run against CacheModel. In a
+// pool with shards, ShardInvalidator and CacheFailover run too.
 //
 // The world stands in for the relay, for Raft and for the CacheCopier. migration_world.cpp has the
-// proxies, the clients and the faults, and migration_copier.cpp has the runner.
+// proxies, the clients and the faults, migration_copier.cpp has the runner, and
+// migration_shards.cpp has the replicas and the failovers.
 //
 // The guarantee: a read returns no value that is older than a write which was acknowledged before
 // the read began. After one broken link, that holds 2.5 s later. After more faults, it holds when
 // they are over, unless the writing proxy was killed. A fault may leave an unchecked copy for 3 s.
+// A failover has the exceptions of oracle.h.
 #pragma once
 
 #include <array>
@@ -39,7 +42,8 @@ class MigrationWorld : public kit::EventQueue {
   using OnReply = std::function<void(std::string_view)>;  ///< empty if there is no reply
   using Map = std::shared_ptr<const cluster::ClusterMap>;
   static constexpr cluster::PoolSerial kPool{1};
-  static constexpr size_t kServers = 3;
+  static constexpr size_t kNodes = 3;
+  static constexpr size_t kServers = 2 * kNodes;  ///< server n belongs to node n % kNodes
 
   struct Connection {
     base::Duration latency{};  ///< the longest
@@ -60,6 +64,7 @@ class MigrationWorld : public kit::EventQueue {
   };
   struct Proxy : Party {
     std::unique_ptr<memcached::MigrationInvalidator> invalidator{};
+    std::array<std::unique_ptr<memcached::ShardInvalidator>, kNodes> shards{};
     std::map<memcached::MigrationInvalidator::Ticket, Action> replies{};
     std::map<uint64_t, uint32_t> open_writes{};  ///< by the fence that the proxy knew
     base::Instant deaf_since = base::kNever;     ///< it hears no map, and loses its session
@@ -70,12 +75,15 @@ class MigrationWorld : public kit::EventQueue {
     CacheModel model;
     bool is_up = true;
     uint32_t outages = 0;
+    base::Instant ejected_at{};  ///< if it is still down then
   };
   /// What the CacheCopier knows.
   struct Copier {
     std::shared_ptr<const control::MigrationRoutes> routes;
-    std::vector<size_t> servers{};         ///< by node
-    std::map<size_t, uint32_t> outages{};  ///< by node, for those of kConnect
+    std::vector<size_t> servers{};             ///< by node
+    std::multimap<size_t, size_t> replicas{};  ///< by node
+    std::map<size_t, uint32_t> outages{};      ///< by node, for those of kConnect
+    std::map<size_t, std::string> run_ids{};
     std::map<size_t, uint32_t> flushes{};
     std::map<size_t, std::string> reports{};
     std::deque<std::function<std::string()>> work{};  ///< each returns a failure, or ""
@@ -97,6 +105,8 @@ class MigrationWorld : public kit::EventQueue {
   static size_t server_at(const cluster::Backend& backend);
   static size_t owner_of(const cluster::ClusterMap& map, const std::string& key);
   void found_pool();
+  std::vector<cluster::BackendSpec> specs_of(size_t node) const;
+  void store_items(const cluster::ClusterMap& before);
   group::Outcome commit(const cluster::Change& change);
   void open_session(Party& party);
   void tick();
@@ -111,6 +121,7 @@ class MigrationWorld : public kit::EventQueue {
 
   // Proxies and clients.
   void start_proxy(Proxy& proxy);
+  bool is_up_to_date(const Proxy& proxy) const;
   void adopt(Proxy& proxy);
   void carry_out(Proxy& proxy);
   void renew_lease(Proxy& proxy);
@@ -127,23 +138,39 @@ class MigrationWorld : public kit::EventQueue {
 
   // Faults.
   void strike();
-  /// A write under the old ring misses its target at the cutover. The source may then fail too.
+  void count_fault(base::Instant end);
+  /// A write under the old ring misses its target at the cutover. Both may then fail too.
   void ambush();
   void disturb_link(Proxy& proxy, size_t server, base::Instant end);
   void take_down(size_t server, base::Instant end);
+
+  // migration_shards.cpp
+  void open_shards();
+  void adopt_shards(Proxy& proxy);
+  /// Sends the requests of the proxy's shards, and returns their next deadline.
+  base::Instant carry_out_shards(Proxy& proxy);
+  void step_failover();
+  void check_health();
+  void drain(size_t node, base::Instant end);
+  /// Checks the replicas in sync, because one may be promoted at any time.
+  void check_replicas();
 
   // migration_copier.cpp
   void start_runner();
   void advance_runner();
   void start_task(const control::CopierTask& task);
   void plan_step(const control::CopierTask& task, size_t node);
+  /// Visits the node's primary and then its replicas. Returns a failure, or "".
+  std::string for_each_server(size_t node, const std::function<void(CacheModel&)>& visit);
   std::string look_for_doubts(size_t node);
+  std::string flush_if_reported(size_t node);
   void copy_from(size_t source, uint32_t attempt);
   /// Does the copier's next piece of work, or ends its task.
   void work(const std::shared_ptr<Copier>& copier);
 
   base::Random random_;
   const base::Duration latency_;
+  const bool has_shards_;
   std::string change_;
   std::vector<std::string> keys_;  // all migrate; only an ambush writes the last one
   uint64_t planned_faults_ = 0;
@@ -152,6 +179,7 @@ class MigrationWorld : public kit::EventQueue {
   bool strikes_at_cutover_ = false;
   bool has_ambush_ = false;
   bool has_lost_fence_ = false;
+  bool has_failed_over_ = false;
   bool is_calm_ = false;
   base::Instant calm_at_{};
 
@@ -162,6 +190,7 @@ class MigrationWorld : public kit::EventQueue {
   std::unique_ptr<control::MigrationRunner> runner_;
   uint64_t runners_ = 0;
   std::shared_ptr<Copier> copier_;
+  control::CacheFailover failover_;
 
   uint64_t last_version_ = 1;
   std::vector<Acknowledged> acknowledged_;

@@ -40,11 +40,12 @@ enum Count : uint8_t {
   kKills,
   kFencedRequests,
   kLateReports,
+  kFailovers,
   kCounts
 };
 inline constexpr std::array<std::string_view, kCounts> kCountNames = {
-    "writes",     "reported",  "warm_keys", "joins", "warm_leads", "cold_leads",
-    "migrations", "cancelled", "hits",      "kills", "fenced",     "late_reports"};
+    "writes",    "reported", "warm_keys", "joins",  "warm_leads",   "cold_leads", "migrations",
+    "cancelled", "hits",     "kills",     "fenced", "late_reports", "failovers"};
 
 class World : public kit::EventQueue {
  public:
