@@ -52,7 +52,7 @@ void write_migration(const admin::PoolReply& pool, std::ostream& out) {
     line("last pause", fmt::format("{} ({} in all)", base::format_duration_ms(migration.pause_ms),
                                    base::counted(migration.pauses, "pause")));
   }
-  if (pool.migration && pool.protocol != cluster::Protocol::kMemcached)
+  if (migration.max_pause_ms != 0)
     line("max pause", base::format_duration_ms(migration.max_pause_ms));
   line("attempts", std::to_string(migration.attempts));
   line(pool.migration ? "problem" : "reason", migration.problem);

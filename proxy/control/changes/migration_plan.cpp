@@ -125,8 +125,8 @@ void tell_course(OperatorCommand& command, const cluster::Pool& pool,
                  const cluster::BeginMigration& begin) {
   if (pool.spec.protocol == cluster::Protocol::kMemcached) {
     command.consequences.emplace_back(
-        "the new owners are warmed before they get the keys, while clients go on; a CAS token from "
-        "before the cutover may fail");
+        "the new owners are warmed before they get the keys, while clients go on without a pause; "
+        "a CAS token from before the cutover may fail");
     return;
   }
   command.consequences.push_back(
@@ -235,6 +235,10 @@ OrMessage<OperatorCommand> with_migration(OperatorCommand command, const Operato
   if (request.default_pauses_ms.contains(command.pool))
     begin.max_pause_ms = request.default_pauses_ms.at(command.pool);
   begin.max_pause_ms = request.number_or("max_pause_ms", begin.max_pause_ms);
+  if (request.keeps_orphans && pool->spec.protocol == cluster::Protocol::kMemcached) {
+    return base::Failure{"--keep-orphans is only for Redis: a target of the memcached pool " +
+                         command.pool + " first loses its old items"};
+  }
   if (request.keeps_orphans) begin.orphans = cluster::OrphanPolicy::kKeep;
   begin.skips_saves = request.skips_saves;
   begin.is_forced = request.force && map.cluster_version >= 4;
@@ -298,6 +302,10 @@ OrMessage<OperatorCommand> plan_migration_update(const OperatorRequest& request,
                                                  const cluster::ClusterMap& map,
                                                  const cluster::Pool& pool) {
   if (!pool.migration) return base::Failure{"pool " + pool.spec.name + " has no migration"};
+  if (pool.spec.protocol == cluster::Protocol::kMemcached) {
+    return base::Failure{"the migration of the memcached pool " + pool.spec.name +
+                         " has no pause and no save"};
+  }
   const uint32_t max_pause_ms = request.number_or("max_pause_ms", 0);
   if (max_pause_ms == 0 && !request.skips_saves)
     return base::Failure{std::string("--max-pause must be at least 1ms")};

@@ -59,7 +59,7 @@ std::optional<admin::MigrationReply> running_migration(const cluster::ClusterMap
     reply.runner = runner->second.name;
     reply.saving = migration.progress.saving;
   }
-  reply.max_pause_ms = migration.max_pause_ms;
+  if (pool.spec.protocol == cluster::Protocol::kRedis) reply.max_pause_ms = migration.max_pause_ms;
   cluster::MigrationRing before = ring_of(map, pool);
   cluster::MigrationRing after = migration.other;
   if (migration.state == cluster::MigrationState::kCleaning) std::swap(before, after);

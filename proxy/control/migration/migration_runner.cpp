@@ -22,6 +22,9 @@ constexpr std::chrono::milliseconds kDelayOfWait{100};
 /// A new server needs some time for its health checks and its replicas.
 constexpr std::chrono::milliseconds kFailureBeforeProblem{3000};
 constexpr uint32_t kAttemptsWithoutBackoff = 3;
+/// If attempts keep failing, the last failure stays the problem until an attempt has lasted so
+/// long.
+constexpr std::chrono::seconds kTimeOfLastFailure{15};
 
 /// Each attempt reads all keys again, so attempts that keep failing get rare: up to 64 s apart.
 base::Duration backoff_of(const cluster::Migration& migration) {
@@ -125,6 +128,7 @@ void MigrationRunner::end_attempt(base::Instant now, Output& output) {
   if (failure) {
     if (had_copier && progress_.problem != *failure) output.failure = *failure;
     progress_.problem = failure->substr(0, cluster::kMaxTextBytes);
+    if (attempt_->has_claimed()) last_failure_ = *failure;
     failing_since_ = failing_since_.value_or(now);
     not_before_ = now + (had_copier ? kDelayAfterFailure : kDelayOfWait);
   }
@@ -163,6 +167,7 @@ void MigrationRunner::begin_attempt(const Input& input) {
     progress_.saving.clear();
   }
   counted_ = {};
+  began_at_ = input.now;
   has_failed_ = false;
   if (input.pool.spec.protocol == cluster::Protocol::kRedis) {
     attempt_ = std::make_unique<MigrationAttempt>(input.map, input.pool, input.session, progress_);
@@ -185,6 +190,13 @@ std::optional<cluster::UpdateMigration> MigrationRunner::report(const Input& inp
   if (migration.runner == input.session) {
     update.progress = progress_;
     if (attempt_) update.progress.client_data = attempt_->client_data();
+    if (progress_.problem.empty() && !last_failure_.empty() && migration.is_before_cutover() &&
+        progress_.attempts > kAttemptsWithoutBackoff &&
+        input.now < began_at_ + kTimeOfLastFailure) {
+      update.progress.problem = ("it has begun its copy " + std::to_string(progress_.attempts) +
+                                 " times; the last failure: " + last_failure_)
+                                    .substr(0, cluster::kMaxTextBytes);
+    }
   } else if (migration.runner == cluster::SessionId{} && failing_since_ &&
              input.now - *failing_since_ >= kFailureBeforeProblem &&
              (input.leads || migration.progress.problem.empty())) {

@@ -60,6 +60,7 @@ class MigrationRunner {
 
   cluster::MigrationProgress progress_;
   std::unique_ptr<Attempt> attempt_;
+  base::Instant began_at_{};
   bool has_copier_ = false;
   CopierCounts counted_;
   uint64_t known_epoch_ = 0;
@@ -67,6 +68,7 @@ class MigrationRunner {
   base::Instant free_since_{};
   base::Instant not_before_{};
   std::optional<base::Instant> failing_since_;
+  std::string last_failure_;   // of an attempt that had the migration
   bool has_failed_ = false;    // the last attempt
   bool is_giving_up_ = false;  // that proposal is under way
   base::Instant gives_up_at_{};

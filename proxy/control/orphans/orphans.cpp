@@ -103,7 +103,10 @@ std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::Servi
         spec.protocol != swept.protocol) {
       continue;
     }
-    servers.push_back({.server = nullptr, .pool = spec.name, .run_id = other.run_id});
+    servers.push_back({.server = nullptr,
+                       .pool = spec.name,
+                       .run_id = other.run_id,
+                       .address = other.spec.address});
   }
   return servers;
 }

@@ -40,6 +40,7 @@ struct ServerInUse {
   std::string pool;
   std::string run_id{};   ///< from the map; only without `server`
   bool has_keys = false;  ///< it has keys of the pool that is swept, also after the change
+  std::string address{};  ///< from the map; only without `server`
 };
 
 /// The situation in which an operator asks for a sweep.

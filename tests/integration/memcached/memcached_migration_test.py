@@ -2,74 +2,22 @@
 
 import base64
 import itertools
-import random
 import re
 import struct
 import threading
 import urllib.parse
 
-from harness import connect, main, slow, wait_until
+from harness import HOST, connect, free_port, main, slow, wait_until
 from harness.links import Links
 from harness.tcp import TcpRelay
 from harness.threads import Threads
-from memcached.cache_client import GET, SET, SETQ, Cache
+from memcached.cache_client import GET, SET, Cache
+from memcached.checked_clients import CheckedClients
 from migration.migrations import MigrationTest
 
 KEYS = [b"key:%d" % number for number in range(300)]
 FENCE = re.compile(rb"~q%3Afence\S+")
 KEY = base64.b64encode(bytes(range(32))).decode()
-
-
-class CheckedClients:
-    """One thread for each protocol writes keys of its own through one proxy, and reads each at once
-    through the next. A hit must have the last value."""
-
-    def __init__(self, test, addresses):
-        self.clients = [[Cache(test, address) for address in addresses] for _ in range(3)]
-        self.wrong = []
-        self.hits = 0
-        self.ends = threading.Event()
-
-    def __enter__(self):
-        self.threads = Threads(self._run, range(3))
-        wait_until(lambda: self.hits >= 30, "the load to run")
-        return self
-
-    def __exit__(self, *_):
-        self.ends.set()
-        self.threads.join()
-
-    def _run(self, kind):
-        dice, caches, last = random.Random(kind), self.clients[kind], {}
-        for number in range(10**9):
-            if self.ends.wait(0.002):
-                break
-            key, value = b"load:%d:%d" % (kind, dice.randrange(40)), b"%d" % number
-            writer, reader = caches[number % len(caches)], caches[(number + 1) % len(caches)]
-            if number % 3 == 0:
-                last[key] = value
-                if error := self._write(kind, writer, key, value, is_quiet=number % 2 == 0):
-                    self.wrong.append((key, error))
-            found = reader.get([key]).get(key) if kind != 2 else self._binary_get(reader, key)
-            self.hits += found is not None
-            if found not in (None, last.get(key)):
-                self.wrong.append((key, found, last.get(key)))
-
-    @staticmethod
-    def _write(kind, cache, key, value, is_quiet):
-        """Returns the reply if it is not the expected one."""
-        if kind == 2:
-            reply = cache.binary(SETQ if is_quiet else SET, key, struct.pack(">II", 0, 0), value)
-        elif kind == 1:
-            reply = cache.ask(b"ms %s %d%s\r\n%s" % (key, len(value), b" q" * is_quiet, value))
-        else:
-            reply = cache.ask(b"set %s 0 0 %d%s\r\n%s" % (key, len(value), b" noreply" * is_quiet, value))
-        return None if reply == ([] if is_quiet else [(b"STORED", b"HD", (0, b""))[kind]]) else [reply]
-
-    @staticmethod
-    def _binary_get(cache, key):
-        ((status, value),) = cache.binary(GET, key)
-        return None if status == 1 else value
 
 
 class Growing(TcpRelay):
@@ -90,6 +38,13 @@ class Growing(TcpRelay):
 
     def replies(self, pieces, number):
         return (b"ERROR locked try again later\r\n" if number in self.refused else piece for piece in pieces)
+
+
+class InContainer(TcpRelay):
+    """All such servers show the same pid and the same start."""
+
+    def replies(self, pieces, number):
+        return (re.sub(rb"STAT (pid|uptime|time) \d+", rb"STAT \1 1", piece) for piece in pieces)
 
 
 class MemcachedMigration(MigrationTest):
@@ -174,6 +129,68 @@ class MemcachedMigration(MigrationTest):
         self.ok(member.cli("backend", "add", servers[2].address, "--yes", "--no-migrate"))
         wait_until(lambda: member.state(servers[2].address) == "up", "the server to join")
         self.assertFalse(self.migration(member) or self.pool_status(member).get("last_migration"))
+
+    def test_a_server_that_has_another_address_in_any_pool_is_refused(self):
+        source, shared, unserved = [self.memcached() for _ in range(3)]
+        self.other_pools = {"q": {"protocol": "memcached", "backends": [shared.address]}}
+        (member,) = self.found("a", {"protocol": "memcached", "backends": [source.address]})
+        self.other_pools = {"r": {"protocol": "memcached", "backends": [unserved.address]}}
+        self.join("b", [member], None).proxy.wait_until_ready()
+        for server, pool in (source, "p"), (shared, "q"), (unserved, "r"):
+            refused = member.cli("backend", "add", TcpRelay(self, server.address).address, "-p", "p", "--yes")
+            self.assertNotEqual(refused.returncode, 0)
+            self.assertIn(f"the same server is in use under another address, in pool {pool}", refused.stderr)
+        self.assertIsNone(self.pool_status(member).get("last_migration"))
+
+    def test_servers_with_the_same_pid_and_start_are_no_aliases(self):
+        source, new = [InContainer(self, self.memcached().address) for _ in range(2)]
+        (member,) = self.found("a", {"protocol": "memcached", "backends": [source.address]})
+        self.ok(member.cli("backend", "add", new.address, "--dry-run"))
+
+    def test_the_options_of_redis_are_refused(self):
+        (member,), _, new = self.start(1)
+        self.assertIn("only for Redis", member.cli("backend", "add", new.address, "--yes", "--keep-orphans").stderr)
+        self.begin(member, "add", new.address)
+        for words in ("--max-pause", "1s"), ("--no-save", "--yes"):
+            self.assertIn("has no pause and no save", member.cli("pool", "migration", *words).stderr)
+        self.assertNotIn("max pause", self.ok(member.cli("pool", "migration")))
+
+    @slow
+    def test_the_cleanup_spares_a_source_that_another_pool_has_begun_to_use(self):
+        (member,), (source,), new = self.start(1)
+        self.store(member)
+        self.begin(member, "add", new.address)
+        self.wait_for_copy(new)
+        member.pools["q"] = {**member.pools["p"], "listen": f"{HOST}:{free_port()}"}
+        member.pools["q"]["backends"] = [TcpRelay(self, source.address).address]
+        member.write_config()
+        self.ok(member.cli("reload"))
+        wait_until(lambda: "another address, in pool q" in self.migration(member).get("problem", ""), "a refusal", 60)
+        self.assertEqual(len(self.values(source)), len(KEYS))
+
+    @slow
+    def test_a_migration_ends_between_full_servers_that_evict_all_the_time(self):
+        source, new = [self.memcached("-m", "3", "-o", "slab_automove=0") for _ in range(2)]
+        (member,) = self.found("a", {"protocol": "memcached", "backends": [source.address]})
+        ends = threading.Event()
+
+        def evict(cache):
+            """The items have the sizes of the marks, and each size gets the least memory."""
+            for first in itertools.count(step=600):
+                items = ((number, b"x" * (number % 3 * 25)) for number in range(first, first + 600))
+                cache.ask(b"\r\n".join(b"set %d 0 0 %d noreply\r\n%s" % (key, len(one), one) for key, one in items))
+                if ends.wait(0.02):
+                    return
+
+        for server in source, new:
+            self.store(server, b"x" * 100_000, KEYS[:100])
+        threads = Threads(evict, [self.cache(source), self.cache(new)])
+        self.addCleanup(threads.join)
+        self.addCleanup(ends.set)
+        with CheckedClients(self, [member.proxy.address()]) as clients:
+            self.begin(member, "add", new.address)
+            self.assertEqual(self.wait_for_end(member)["state"], "done")
+        self.assertEqual(clients.wrong, [])
 
     def test_a_server_whose_hash_table_grows_is_only_busy(self):
         source = Growing(self, self.memcached())

@@ -2,13 +2,16 @@
 
 #include <fmt/format.h>
 
+#include <chrono>
+#include <memory>
 #include <utility>
 
 #include "backends/memcached/own_requests.h"
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/client/keys/listing.h"
-#include "proxy/control/migration/io/node_connection.h"
+#include "proxy/config/address.h"
+#include "proxy/control/orphans/io/orphan_sweep.h"
 
 namespace quorate::control {
 
@@ -65,6 +68,43 @@ void raise_fence_item(const keys::Endpoint& endpoint, const std::string& item, u
     throw keys::Error(endpoint.name + " refuses the fence: " + keys::printable(reply));
 }
 
+std::vector<std::string> shared_servers(const MigrationSite& site, std::span<const size_t> nodes,
+                                        const keys::Canceller& canceller) {
+  // A server that is down must not hold up the migration of others. A pool that only other proxies
+  // serve is asked without a login.
+  std::vector<ServerInUse> others;
+  for (const ServerInUse& other : site.in_use) {
+    if (other.server != nullptr) {
+      const cluster::BackendState state = other.server->state;
+      if (state != cluster::BackendState::kEjected && state != cluster::BackendState::kRemoved)
+        others.push_back({other.server, other.pool});
+    } else if (const auto address = config::parse_address(other.address)) {
+      auto server = std::make_shared<relay::BackendPlan>();
+      server->host = address.value().host;
+      server->port = address.value().port;
+      server->path = address.value().path;
+      others.push_back({std::move(server), other.pool});
+    }
+  }
+  std::vector<OrphanFinder> finders;
+  finders.reserve(nodes.size());
+  for (const size_t node : nodes) finders.push_back(site.servers[node]);
+  const auto interruption = [&]() -> std::optional<std::string> {
+    if (canceller.is_cancelled()) return "stopped";
+    return std::nullopt;
+  };
+  const auto aliases = find_aliases(finders, others,
+                                    {.protocol = cluster::Protocol::kMemcached,
+                                     .timeout = std::chrono::seconds(2),
+                                     .interruption = interruption});
+  std::vector<std::string> problems;
+  for (size_t i = 0; i < finders.size(); ++i) {
+    if (const auto refusal = aliases[i] ? aliases[i] : finders[i].refusal({}))
+      problems.push_back(finders[i].server().label + ": " + *refusal);
+  }
+  return problems;
+}
+
 CacheConnection::CacheConnection(const relay::BackendPlan& server, base::Duration timeout,
                                  std::shared_ptr<keys::Canceller> canceller)
     : plan_(server),
@@ -119,6 +159,13 @@ void CacheConnection::remove(std::span<const std::string> keys) {
   for (const std::string& reply : ask(requests, count)) {
     if (!memcached::is_done(reply)) server_.abandon(reply.substr(0, reply.size() - 2), "delete");
   }
+}
+
+void CacheConnection::refresh(std::span<const std::string_view> keys) {
+  // A read moves an item only from time to time, but an append stores it anew.
+  std::string requests;
+  for (const std::string_view key : keys) requests += fmt::format("append {} 0 0 0\r\n\r\n", key);
+  ask(requests, keys.size());
 }
 
 void CacheConnection::remove_in_binary(std::string_view key) {

@@ -11,12 +11,18 @@
 #include <vector>
 
 #include "proxy/client/keys/server.h"
+#include "proxy/control/migration/io/node_connection.h"
 #include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::control {
 
 /// Raises the value of the fence item, on a connection of its own.
 void raise_fence_item(const keys::Endpoint& endpoint, const std::string& item, uint64_t fence);
+
+/// Returns a sentence for each of these nodes whose server may have the items of another backend,
+/// also under another address. Nothing may be deleted there.
+std::vector<std::string> shared_servers(const MigrationSite& site, std::span<const size_t> nodes,
+                                        const keys::Canceller& canceller);
 
 class CacheConnection {
  public:
@@ -35,6 +41,8 @@ class CacheConnection {
   std::string get(std::string_view key);
   void set(std::string_view key, std::string_view value, uint32_t seconds);
   void remove(std::span<const std::string> keys);
+  /// Makes those of the items that exist the last ones to be evicted. They keep their lifetimes.
+  void refresh(std::span<const std::string_view> keys);
   /// Returns false if the server refuses flush_all.
   bool flush();
 

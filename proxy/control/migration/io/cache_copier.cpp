@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -10,7 +11,6 @@
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
 #include "proxy/control/migration/key_batch.h"
-#include "proxy/member/random.h"
 
 namespace quorate::control {
 
@@ -20,6 +20,8 @@ using NodeRole = MigrationRoutes::Node;
 
 constexpr std::chrono::seconds kCacheTimeout{10};
 constexpr std::chrono::milliseconds kBetweenWatches{500};
+/// The smallest share of a memcached's memory holds about 8,000 marks or items of their size.
+constexpr std::chrono::milliseconds kBetweenRefreshes{20};
 /// The copy mark outlasts the listing of a large server, during which nobody renews it.
 constexpr uint32_t kCopyMarkSeconds = 120;
 constexpr size_t kItemsOfPage = 2048;
@@ -59,13 +61,19 @@ CacheCopier::CacheCopier(const MigrationSite& site, std::shared_ptr<keys::Cancel
 CopierResult CacheCopier::carry_out(const CopierTask& task) {
   switch (task.step) {
     case CopierStep::kConnect: return connect(task);
-    case CopierStep::kCheckTargets: check_servers(); break;
+    case CopierStep::kCheckTargets:
+      for_each_node(nullptr, [](size_t, Node& node) {
+        node.primary().require_abilities();
+        node.primary().require_own_data();
+      });
+      break;
     case CopierStep::kRaiseFence:
       fence_ = task.epoch;
       for_each_node(nullptr, [](size_t, Node& node) {
         node.flushes = stat_of(node.primary().stats(), "cmd_flush");
       });
       raise_fence();
+      start_refresher();
       break;
     case CopierStep::kDeleteCopies:
       // The deletion answers every earlier report.
@@ -109,21 +117,11 @@ CopierResult CacheCopier::connect(const CopierTask& task) {
   return result;
 }
 
-void CacheCopier::check_servers() {
-  constexpr uint32_t kProbeSeconds = 60;
-  // Two processes may have the same pid and start, so each address stores its own name.
-  const std::array key = {"~q:alias:" + std::to_string(member::random_number())};
-  for_each_node(nullptr, [&](size_t index, Node& node) {
-    CacheConnection& server = node.primary();
-    if (const auto refusal = site_.servers[index].refusal({}))
-      throw keys::Error(server.server().label + ": " + *refusal);
-    server.require_abilities();
-    server.require_own_data();
-    if (const std::string other = server.get(key[0]); !other.empty())
-      throw keys::Error(server.server().label + " is the same server as " + keys::printable(other));
-    server.set(key[0], server.server().label, kProbeSeconds);
-  });
-  for_each_node(nullptr, [&](size_t, Node& node) { node.primary().remove(key); });
+void CacheCopier::require_own_servers() {
+  std::vector<size_t> used;
+  for_each_node(nullptr, [&](size_t index, Node&) { used.push_back(index); });
+  const std::vector<std::string> problems = shared_servers(site_, used, *canceller_);
+  if (!problems.empty()) throw keys::TransientError(problems.front());
 }
 
 void CacheCopier::raise_fence() {
@@ -134,6 +132,29 @@ void CacheCopier::raise_fence() {
       throw keys::TransientError(error.what());
     }
   });
+}
+
+/// The copier's own thread may be busy with a listing for minutes.
+void CacheCopier::start_refresher() {
+  try {
+    refresher_ = std::async(std::launch::async, [this] { refresh_marks(); });
+  } catch (const std::system_error&) {
+    throw keys::TransientError("the runner cannot start a thread");
+  }
+}
+
+void CacheCopier::refresh_marks() const {
+  const std::array<std::string_view, 3> marks = {site_.pool->fence_item,
+                                                 memcached::kMigrationReport, memcached::kCopyMark};
+  std::list<CacheConnection> servers;
+  for (size_t index = 0; index < nodes_.size(); ++index) {
+    if (nodes_[index].is_used)
+      servers.emplace_back(site_.servers[index].server(), kCacheTimeout, canceller_);
+  }
+  while (!canceller_->is_cancelled()) {
+    for (CacheConnection& server : servers) server.refresh(marks);
+    std::this_thread::sleep_for(kBetweenRefreshes);
+  }
 }
 
 // --- listing and deleting ---
@@ -181,6 +202,7 @@ void CacheCopier::list(CacheConnection& server,
 }
 
 void CacheCopier::delete_copies() {
+  require_own_servers();
   begin_scan(&NodeRole::gets_copies);
   for_each_node(&NodeRole::gets_copies, [this](size_t index, Node& node) {
     for (CacheConnection& server : node.servers) {
@@ -277,6 +299,11 @@ void CacheCopier::watch() {
 }
 
 void CacheCopier::look_for_doubts() {
+  // A report may have been evicted since the refresher has failed.
+  if (refresher_.wait_for(base::Duration()) == std::future_status::ready) {
+    refresher_.get();
+    throw keys::TransientError("stopped");
+  }
   for_each_node(nullptr, [this](size_t index, Node& node) {
     CacheConnection& server = node.primary();
     const std::string& label = server.server().label;
@@ -290,10 +317,13 @@ void CacheCopier::look_for_doubts() {
       throw keys::TransientError(label + " has been flushed");
     if (is_source && flushes_at > stat_of(stats, "uptime") + kSecondsBeforeUptime)
       throw keys::TransientError(label + " has got a flush_all whose delay has not passed");
-    // Without the fence, a proxy with an old map may have written. The read also keeps the item
-    // from eviction.
-    if (is_source && server.get(site_.pool->fence_item).empty())
-      throw keys::TransientError(label + " has lost the fence");
+    // Without the fence, a proxy with an old map may have written.
+    if (is_source && server.get(site_.pool->fence_item).empty()) {
+      throw keys::TransientError(
+          label +
+          " has lost the fence. If it evicts new items within a moment, give it more "
+          "memory, or cancel and use --no-migrate");
+    }
   });
 }
 

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <list>
 #include <map>
 #include <memory>
@@ -21,7 +22,7 @@ namespace quorate::control {
 
 class CacheCopier {
  public:
-  /// The references must outlive the object.
+  /// The references must outlive the object. Its destructor waits until `canceller` is cancelled.
   CacheCopier(const MigrationSite& site, std::shared_ptr<keys::Canceller> canceller,
               SharedCopierCounts& counts);
 
@@ -42,8 +43,11 @@ class CacheCopier {
   void for_each_node(bool MigrationRoutes::Node::*role,
                      const std::function<void(size_t, Node&)>& visit);
   CopierResult connect(const CopierTask& task);
-  void check_servers();
+  void require_own_servers();
   void raise_fence();
+  void start_refresher();
+  /// Keeps full servers from evicting the marks, until the copier is cancelled.
+  void refresh_marks() const;
   void delete_copies();
   void copy_all();
   void copy(Keys keys, size_t source, size_t target);
@@ -70,6 +74,7 @@ class CacheCopier {
   uint32_t attempt_ = 0;  // the value of the copy marks
   base::Instant next_watch_{};
   memcached::Outbox out_;
+  std::future<void> refresher_;  // declared last, so that its thread ends first
 };
 
 }  // namespace quorate::control

@@ -23,6 +23,7 @@ struct NodeItems {
   double arriving = 0;
   double arriving_bytes = 0;
   double old_copies = 0;
+  uint64_t items = 0;
   bool is_busy = false;          ///< it has listed no key
   std::optional<uint64_t> room;  ///< nullopt if the server is absent
 };
@@ -30,8 +31,6 @@ struct NodeItems {
 /// Returns true if the numbers are estimates.
 bool sample_items(const MigrationSite& site, size_t index, std::vector<NodeItems>& nodes) {
   CacheConnection server(site.servers[index].server(), kCacheSurveyTime);
-  if (const auto refusal = site.servers[index].refusal({}))
-    throw keys::Error(server.server().label + ": " + *refusal);
   const std::string stats = server.stats();
   const auto stat = [&](const char* name) { return memcached::stat_in(stats, name).value_or(0); };
   const uint64_t max_keys = kItemsInSurvey / nodes.size();
@@ -52,8 +51,31 @@ bool sample_items(const MigrationSite& site, size_t index, std::vector<NodeItems
       nodes[target].arriving_bytes += count * static_cast<double>(stat("bytes")) / items;
   }
   nodes[index].room = stat("limit_maxbytes") - std::min(stat("limit_maxbytes"), stat("bytes"));
+  nodes[index].items = stat("curr_items");
   nodes[index].is_busy = !is_listed;
   return !is_listed || seen == max_keys;
+}
+
+std::string keys_text(double count, bool is_estimate) {
+  return (is_estimate ? "about " : "") + base::counted(static_cast<uint64_t>(count), "key");
+}
+
+void describe_target(const std::string& label, const NodeItems& node, bool is_estimate,
+                     std::vector<std::string>& lines) {
+  if (node.room) {
+    const auto bytes = static_cast<uint64_t>(node.arriving_bytes);
+    lines.push_back(fmt::format("{} receives {} with about {}, and has room for {}{}", label,
+                                keys_text(node.arriving, is_estimate), base::format_bytes(bytes),
+                                base::format_bytes(*node.room),
+                                bytes > *node.room ? ", so it will evict items" : ""));
+  }
+  if (!node.room || node.is_busy) {
+    lines.push_back(label + " has listed no keys; it first loses its items whose keys it will get");
+  } else if (node.old_copies != 0) {
+    lines.push_back(fmt::format(
+        "{} first loses {} of its {}: it will get these keys, and the pool does not use them there",
+        label, keys_text(node.old_copies, is_estimate), base::format_count(node.items)));
+  }
 }
 
 }  // namespace
@@ -63,9 +85,11 @@ MigrationSurvey survey_cache_migration(const MigrationSite& site) {
   std::vector<std::string> problems;
   if (!site.refusal.empty()) problems.push_back(site.refusal);
   bool is_estimate = false;
+  std::vector<size_t> present;
   for (size_t index = 0; index < nodes.size() && site.refusal.empty(); ++index) {
     try {
       is_estimate = sample_items(site, index, nodes) || is_estimate;
+      present.push_back(index);
     } catch (const keys::TransientError& error) {
       // A new server may be absent. The runner waits for it.
       if (!site.routes->nodes()[index].is_off_ring)
@@ -74,35 +98,29 @@ MigrationSurvey survey_cache_migration(const MigrationSite& site) {
       problems.emplace_back(error.what());
     }
   }
+  for (std::string& problem : shared_servers(site, present, keys::Canceller()))
+    problems.push_back(std::move(problem));
   if (!problems.empty()) {
     return {{},
             fmt::format("the keys cannot migrate: {}. Repair that first; or give the keys up with "
                         "--no-migrate",
                         fmt::join(problems, "; "))};
   }
-  const auto text_of = [&](double count) {
-    return (is_estimate ? "about " : "") + base::counted(static_cast<uint64_t>(count), "key");
-  };
   MigrationSurvey survey;
   double all = 0;
   for (const NodeItems& node : nodes) all += node.arriving;
-  survey.lines.push_back("migrates " + text_of(all) +
+  survey.lines.push_back("migrates " + keys_text(all, is_estimate) +
                          "; values above 1 MiB, and items that expire within 3 s, are not copied");
   for (size_t index = 0; index < nodes.size(); ++index) {
     const NodeItems& node = nodes[index];
     const std::string& label = site.servers[index].server().label;
     if (node.is_busy) survey.lines.push_back(label + " is busy, so these numbers lack its keys");
-    if (!site.routes->nodes()[index].gets_copies || !node.room) continue;
-    const auto bytes = static_cast<uint64_t>(node.arriving_bytes);
-    survey.lines.push_back(fmt::format("{} receives {} with about {}, and has room for {}{}", label,
-                                       text_of(node.arriving), base::format_bytes(bytes),
-                                       base::format_bytes(*node.room),
-                                       bytes > *node.room ? ", so it will evict items" : ""));
-    if (node.old_copies != 0) {
-      survey.lines.push_back(fmt::format("{} first loses {} that no client sees now", label,
-                                         text_of(node.old_copies)));
-    }
+    if (site.routes->nodes()[index].gets_copies)
+      describe_target(label, node, is_estimate, survey.lines);
   }
+  survey.lines.emplace_back(
+      "memcached does not tell whose an item is: if another program uses one of these servers, the "
+      "migration moves or deletes its items like the pool's");
   return survey;
 }
 

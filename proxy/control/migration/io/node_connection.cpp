@@ -26,6 +26,7 @@ MigrationSite::MigrationSite(const cluster::ClusterMap& map, const cluster::Pool
                              const config::Settings& settings, uint64_t memory)
     : routes(std::move(all_routes)),
       pool(serving->pools[serving->pool_named(agreed.spec.name)->id]),
+      in_use(servers_in_use(pool->id, *serving, *serving, map)),
       max_memory(memory),
       has_markers(map.cluster_version >= 4) {
   const auto own = std::ranges::find(settings.pools, pool->name, &config::PoolSettings::name);

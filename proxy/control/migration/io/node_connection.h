@@ -30,6 +30,7 @@ struct MigrationSite {
   std::vector<OrphanFinder> servers;
   /// For each node of the routes: its other servers, unless they are ejected.
   std::vector<std::vector<std::shared_ptr<const relay::BackendPlan>>> replicas;
+  std::vector<ServerInUse> in_use;  ///< by any pool with this protocol
   std::string refusal;  ///< why no key may be copied or deleted; `servers` is then incomplete
   std::string client_command = "CLIENT";
   std::string config_command = "CONFIG";

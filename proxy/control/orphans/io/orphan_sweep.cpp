@@ -39,21 +39,24 @@ BlockingClient connect_to(const relay::BackendPlan& server, const SweepOptions& 
 }
 
 /// Returns a text that is the same for all addresses of a server, or "" if the server gives none.
-/// The first address of a memcached stores its own text under `key`.
-std::string identity_of(const relay::BackendPlan& server, const std::string& key, bool may_store,
-                        const SweepOptions& order) {
+/// Two memcached in containers may give the same text.
+std::string identity_of(const relay::BackendPlan& server, const SweepOptions& order) {
   BlockingClient connection = connect_to(server, order);
   if (order.protocol == cluster::Protocol::kRedis) {
     return redis::read_identity(connection.ask({wire::own_spelling("INFO"), "server"}).text).run_id;
   }
-  const std::string address = client::address_of(server).text();
-  if (may_store) {
-    connection.exchange("add " + key + " 0 600 " + std::to_string(address.size()) + "\r\n" +
-                        address + "\r\n");
-  }
-  const std::string reply = connection.exchange("get " + key + "\r\n");
-  if (const auto stored = memcached::value_in(reply)) return std::string(*stored);
-  return reply == "END\r\n" && !may_store ? address : "";
+  return memcached::process_in(connection.exchange("stats\r\n"));
+}
+
+/// Returns false if `other` has lacked an item while `own` had it.
+bool may_be_same_cache(const relay::BackendPlan& own, const relay::BackendPlan& other,
+                       const SweepOptions& order) {
+  const std::string key = "~q:sweep:" + std::to_string(member::random_number());
+  BlockingClient first = connect_to(own, order);
+  BlockingClient second = connect_to(other, order);
+  first.exchange("set " + key + " 0 60 1\r\n1\r\n");
+  const bool is_missing = second.exchange("get " + key + "\r\n") == "END\r\n";
+  return first.exchange("delete " + key + "\r\n") != "DELETED\r\n" || !is_missing;
 }
 
 /// Reads the server's mark. Returns why it forbids deletions, or "".
@@ -226,27 +229,24 @@ class ServerSweep {
 std::vector<std::optional<std::string>> find_aliases(const std::vector<OrphanFinder>& finders,
                                                      const std::vector<ServerInUse>& others,
                                                      const SweepOptions& order) {
-  const bool is_redis = order.protocol == cluster::Protocol::kRedis;
-  const std::string key = "~q:sweep:" + std::to_string(member::random_number());
   std::map<std::string, std::string> identities;  // by address
-  const auto identify = [&](const relay::BackendPlan& server,
-                            bool may_store) -> const std::string& {
-    const auto [known, is_new] = identities.try_emplace(client::address_of(server).text());
-    if (is_new && !order.interruption()) known->second = identity_of(server, key, may_store, order);
-    return known->second;
-  };
-  for (const OrphanFinder& finder : finders) identify(finder.server(), true);
-
-  const auto read_identity = [&](const relay::BackendPlan& server) {
-    return identify(server, false);
-  };
   std::vector<std::optional<std::string>> refusals;
   refusals.reserve(finders.size());
-  for (const OrphanFinder& finder : finders)
-    refusals.push_back(refusal_by_alias(finder.server(), others, order.protocol, read_identity));
   for (const OrphanFinder& finder : finders) {
-    if (is_redis || identify(finder.server(), true).empty()) continue;
-    connect_to(finder.server(), order).exchange("delete " + key + "\r\n");
+    const relay::BackendPlan& own = finder.server();
+    const auto known_identity = [&](const relay::BackendPlan& server) -> const std::string& {
+      const auto [known, is_new] = identities.try_emplace(client::address_of(server).text());
+      if (is_new && !order.interruption()) known->second = identity_of(server, order);
+      return known->second;
+    };
+    const auto identify = [&](const relay::BackendPlan& server) {
+      const std::string& identity = known_identity(server);
+      const bool is_only_alike = order.protocol == cluster::Protocol::kMemcached &&
+                                 &server != &own && identity == known_identity(own) &&
+                                 !may_be_same_cache(own, server, order);
+      return is_only_alike ? "another server" : identity;
+    };
+    refusals.push_back(refusal_by_alias(own, others, order.protocol, identify));
   }
   return refusals;
 }

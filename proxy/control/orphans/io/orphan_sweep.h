@@ -44,9 +44,8 @@ struct SweptServer {
 };
 
 /// Returns, for each finder, why nothing may be deleted on its server: the server is also one of
-/// `others`, or that cannot be ruled out. A Redis is known by its run_id. A memcached has no
-/// identity, so it gets an item with a random key for a moment, and every address is asked for that
-/// item.
+/// `others`, or that cannot be ruled out. A Redis is known by its run_id. A memcached is known by
+/// its pid and its start. If another address shows the same, an item with a random key decides.
 std::vector<std::optional<std::string>> find_aliases(const std::vector<OrphanFinder>& finders,
                                                      const std::vector<ServerInUse>& others,
                                                      const SweepOptions& order);
