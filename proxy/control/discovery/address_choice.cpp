@@ -1,11 +1,20 @@
 #include "proxy/control/discovery/address_choice.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
+
+#include "consensus/base/pacing.h"
 
 namespace quorate::control {
 
 namespace {
+
+constexpr base::Duration kLookupIntervalInDoubt = std::chrono::milliseconds(200);
+/// Many names lengthen their interval, so that there are at most 100 routine lookups a second.
+constexpr base::Duration kTimePerLookup = std::chrono::milliseconds(10);
+/// The voters need a moment to agree.
+constexpr base::Duration kLastingDnsProblem = std::chrono::seconds(3);
 
 bool is_loopback_ip(const std::string& ip) { return ip.starts_with("127.") || ip == "::1"; }
 bool is_ipv6(const std::string& ip) { return ip.find(':') != std::string::npos; }
@@ -31,7 +40,20 @@ void AddressChoice::on_connected(const std::string& ip) {
   was_listed_ = true;
 }
 
+base::Instant AddressChoice::next_lookup(base::Duration interval, size_t names) const {
+  if (is_looking_up_) return base::kNever;
+  if (!lookup_began_) return {};
+  interval = base::paced(interval, names, kTimePerLookup);
+  return *lookup_began_ + (is_in_doubt() ? std::min(interval, kLookupIntervalInDoubt) : interval);
+}
+
+void AddressChoice::begin_lookup(base::Instant now) {
+  is_looking_up_ = true;
+  lookup_began_ = now;
+}
+
 void AddressChoice::on_lookup(const Lookup& lookup) {
+  is_looking_up_ = false;
   was_looked_up_ = true;
   hurried_lookups_ -= std::min<size_t>(hurried_lookups_, 1);
   if (!lookup.ok() || lookup.value().size() > NameHistory::kMaxAddresses) return;
@@ -154,6 +176,13 @@ std::optional<std::string> AddressChoice::problem() const {
   std::string text = "leads to " + listed_.front() + " here, but the cluster uses " + address_;
   if (!was_listed_ && !agreed_.is_trusted) text += ", which `password_hosts` does not list";
   return text;
+}
+
+std::optional<std::string> AddressChoice::lasting_problem(base::Instant now) {
+  std::optional<std::string> found = problem();
+  problem_since_ = found ? std::min(problem_since_, now) : base::kNever;
+  if (found && now - problem_since_ < kLastingDnsProblem) found.reset();
+  return found;
 }
 
 bool AddressChoice::lists(const std::string& ip) const {

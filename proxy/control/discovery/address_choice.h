@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "consensus/base/time.h"
 #include "proxy/control/discovery/name_history.h"
 
 namespace quorate::control {
@@ -37,6 +38,9 @@ class AddressChoice {
   void set_agreed(const AgreedAddress& agreed);
   /// Notes the address of the first connection.
   void on_connected(const std::string& ip);
+  /// Returns kNever while a lookup runs. `names` is the number of names that this proxy looks up.
+  base::Instant next_lookup(base::Duration interval, size_t names) const;
+  void begin_lookup(base::Instant now);
   /// The addresses must be sorted. An empty list says that the name does not exist.
   void on_lookup(const Lookup& lookup);
   /// A health check of address() has ended.
@@ -58,6 +62,8 @@ class AddressChoice {
   bool is_in_doubt() const;
   /// Returns what the operator should know if it lasts, or nullopt. The words continue the name.
   std::optional<std::string> problem() const;
+  /// Returns problem() if all calls of the last seconds have found one.
+  std::optional<std::string> lasting_problem(base::Instant now);
 
  private:
   enum class Identity : uint8_t { kUnknown, kSame, kOther };
@@ -74,7 +80,10 @@ class AddressChoice {
   std::string run_id_before_move_;   ///< the map has it until a probe reaches the new address
   std::vector<std::string> listed_;  ///< the last answer
   bool was_looked_up_ = false;
+  bool is_looking_up_ = false;
+  std::optional<base::Instant> lookup_began_;
   size_t hurried_lookups_ = 0;
+  base::Instant problem_since_ = base::kNever;
 
   // All that follows is about `address_`.
   std::string address_;

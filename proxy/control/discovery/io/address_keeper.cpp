@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 #include <variant>
@@ -12,16 +11,10 @@
 #include "backends/memcached/handshake.h"
 #include "backends/redis/handshake.h"
 #include "backends/redis/identity.h"
-#include "backends/tls/profile.h"
 #include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
-#include "consensus/base/pacing.h"
-#include "consensus/base/text.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/common/log.h"
-#include "proxy/config/dns_names.h"
-#include "proxy/config/host_pattern.h"
-#include "proxy/control/plan/server_plan.h"
 #include "proxy/control/timeline/io/cluster_time.h"
 #include "proxy/member/random.h"
 
@@ -29,101 +22,18 @@ namespace quorate::control {
 
 namespace {
 
-constexpr base::Duration kLookupIntervalInDoubt = std::chrono::milliseconds(200);
-/// Many names lengthen their interval, so that there are at most 100 routine lookups a second.
-constexpr base::Duration kTimePerLookup = std::chrono::milliseconds(10);
 /// Names that DNS does not answer must leave threads for the lookups of peers.
 constexpr size_t kMaxRunningLookups = 10;
 constexpr base::Duration kAddressCheckTimeout = std::chrono::seconds(2);
 constexpr base::Duration kAfterRefusedVote = std::chrono::seconds(1);
-/// The voters need a moment to agree.
-constexpr base::Duration kLastingDnsProblem = std::chrono::seconds(3);
-
-bool is_named(const relay::BackendPlan& server) {
-  return !server.is_placeholder() && config::has_dns_name(client::address_of(server));
-}
-
-/// These names mean each proxy's own host (RFC 6761).
-bool is_localhost_name(const std::string& host) {
-  const std::string name = "." + base::lower(host);
-  return name.ends_with(".localhost") || name.ends_with(".localhost.");
-}
-
-/// Returns true if a false server at `ip` would get no password that the file does not grant it.
-bool keeps_password(const relay::BackendPlan& server, const config::PoolSettings* pool,
-                    const std::string& ip) {
-  return server.password.empty() ||
-         (server.tls && server.tls.profile->options().verify == tls::Verify::kFull) ||
-         (pool != nullptr && config::matches_host(pool->password_hosts, ip));
-}
 
 }  // namespace
 
 // ---- The names.
 
-std::map<std::string, AddressKeeper::Use> AddressKeeper::find_uses() const {
-  std::map<std::string, Use> uses;
-  const relay::ServingPlan& plan = *topology_.plan_for_workers();
-  for (const auto& server : plan.backends) {
-    if (server == nullptr || !is_named(*server)) continue;
-    const relay::PoolPlan& pool = *plan.pools[server->pool];
-    const config::PoolSettings* own = settings_.find_pool(pool.name);
-    const base::Duration interval =
-        own != nullptr ? own->resolve_interval : config::PoolSettings().resolve_interval;
-    Use& use =
-        uses.try_emplace(client::address_of(*server).text(), Use{*server, pool.protocol, interval})
-            .first->second;
-    use.interval = std::min(use.interval, interval);
-    use.pools.insert(pool.name);
-    use.ids.push_back(server->id);
-  }
-  add_uses_of_map(uses);
-  return uses;
-}
-
-/// A voter also votes on the backends of pools that it does not serve.
-void AddressKeeper::add_uses_of_map(std::map<std::string, Use>& uses) const {
-  const cluster::ClusterMap& map = topology_.map();
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.state == cluster::BackendState::kRemoved) continue;
-    const cluster::Pool& pool = map.pools.at(backend.pool);
-    if (!topology_.backend_of(serial) && settings_.cluster.may_vote()) {
-      relay::BackendPlan server = server_plan(nullptr, backend.spec.address);
-      server.serial = serial;
-      if (!pool.is_plain_text) server.tls = client::unverified_tls();
-      if (is_named(server)) {
-        uses.try_emplace(backend.spec.address,
-                         Use{server, pool.spec.protocol, config::PoolSettings().resolve_interval});
-      }
-    }
-    const auto found = uses.find(backend.spec.address);
-    if (found == uses.end() || map.cluster_version < 4) continue;
-    Use& use = found->second;
-    if (settings_.cluster.grouped() && is_localhost_name(use.server.host)) continue;
-    if (use.resolution && *use.resolution != cluster::Resolution{}) continue;
-    use.resolution = backend.resolution;
-    use.run_id = backend.run_id;
-  }
-}
-
-/// A member can put any address into the map, and the table is the same for all pools.
-bool AddressKeeper::is_trusted(const Use& use, const std::string& ip) const {
-  if (!settings_.cluster.grouped()) return true;
-  const config::Address address{use.server.host, use.server.port};
-  const relay::ServingPlan& plan = *topology_.plan_for_workers();
-  const auto is_safe_for_backend = [&](cluster::BackendId id) {
-    const relay::BackendPlan& server = *plan.backends[id];
-    return keeps_password(server, settings_.find_pool(plan.pools[server.pool]->name), ip);
-  };
-  const auto is_safe_for_pool = [&](const config::PoolSettings& pool) {
-    return keeps_password(server_plan(&pool, address), &pool, ip);
-  };
-  return std::ranges::all_of(use.ids, is_safe_for_backend) &&
-         std::ranges::all_of(settings_.pools, is_safe_for_pool);
-}
-
 void AddressKeeper::on_plan() {
-  std::map<std::string, Use> uses = find_uses();
+  auto uses = find_named_backends(settings_, *topology_.plan_for_workers(), topology_.map(),
+                                  client::unverified_tls());
   std::erase_if(names_, [&](const auto& entry) {
     if (uses.contains(entry.first)) return false;
     const relay::BackendPlan& server = entry.second.use.server;
@@ -135,12 +45,7 @@ void AddressKeeper::on_plan() {
     Name& name = names_[address];
     name.use = std::move(use);
     note_first_connection(name);
-    const cluster::Resolution agreed = name.use.resolution.value_or(cluster::Resolution());
-    name.choice.set_agreed({.ip = agreed.ip,
-                            .former_ip = agreed.former_ip,
-                            .run_id = name.use.run_id,
-                            .is_trusted = agreed.ip.empty() || is_trusted(name.use, agreed.ip),
-                            .votes = agreed.votes.size()});
+    name.choice.set_agreed(name.use.agreed);
     publish(address, name);
   }
 }
@@ -171,9 +76,8 @@ void AddressKeeper::on_tick(const Tick& tick) {
   problems_.clear();
   for (auto& [address, name] : names_) {
     note_first_connection(name);
-    const auto problem = name.choice.problem();
-    name.problem_since = problem ? std::min(name.problem_since, tick.now) : base::kNever;
-    if (!problem || tick.now - name.problem_since < kLastingDnsProblem) continue;
+    const auto problem = name.choice.lasting_problem(tick.now);
+    if (!problem) continue;
     for (const std::string& pool : name.use.pools) problems_[pool] = address + " " + *problem;
   }
   look_up_names(tick.now);
@@ -190,17 +94,13 @@ void AddressKeeper::close() {
 void AddressKeeper::look_up_names(base::Instant now) {
   std::multimap<base::Instant, std::string> due;
   for (const auto& [address, name] : names_) {
-    base::Duration interval = base::paced(name.use.interval, names_.size(), kTimePerLookup);
-    if (name.choice.is_in_doubt()) interval = std::min(interval, kLookupIntervalInDoubt);
-    const base::Instant time =
-        name.looked_up == base::Instant{} ? base::Instant{} : name.looked_up + interval;
-    if (!name.is_looking_up && time <= now) due.emplace(time, address);
+    const base::Instant time = name.choice.next_lookup(name.use.interval, names_.size());
+    if (time <= now) due.emplace(time, address);
   }
   for (const auto& entry : due) {
     if (lookups_.running() >= kMaxRunningLookups) return;
     Name& name = names_.at(entry.second);
-    name.looked_up = now;
-    name.is_looking_up = true;
+    name.choice.begin_lookup(now);
     lookups_.begin(name.use.server.host, [this, address = entry.second](const Lookup& lookup,
                                                                         bool is_unknown_name) {
       on_lookup(address, is_unknown_name ? Lookup(std::vector<std::string>()) : lookup);
@@ -211,7 +111,6 @@ void AddressKeeper::look_up_names(base::Instant now) {
 void AddressKeeper::on_lookup(const std::string& address, const Lookup& lookup) {
   Name* name = find(address);
   if (name == nullptr) return;
-  name->is_looking_up = false;
   note_first_connection(*name);
   name->choice.on_lookup(lookup);
   publish(address, *name);
@@ -293,14 +192,9 @@ void AddressKeeper::vote(member::Membership& membership, base::Instant now) {
   if (settings_.cluster.grouped() && membership.session() == cluster::SessionId{}) return;
   cluster::VoteForAddresses change{.voter = membership.session()};
   for (const auto& [address, name] : names_) {
-    if (!name.use.resolution || change.votes.size() == cluster::VoteForAddresses::kMaxVotes)
-      continue;
-    const cluster::Resolution& agreed = *name.use.resolution;
-    const auto cast =
-        std::ranges::find(agreed.votes, change.voter, &cluster::Resolution::Vote::voter);
-    std::string ip = name.choice.vote();
-    if (ip != (cast != agreed.votes.end() ? cast->ip : ""))
-      change.votes.push_back({address, agreed.ip, std::move(ip)});
+    if (change.votes.size() == cluster::VoteForAddresses::kMaxVotes) break;
+    if (auto vote = name.use.new_vote(change.voter, name.choice.vote()))
+      change.votes.push_back(*std::move(vote));
   }
   if (change.votes.empty() || cluster::validate(topology_.map(), change)) return;
   next_vote_ = base::kNever;

@@ -14,14 +14,12 @@
 #include <uv.h>
 
 #include <map>
-#include <optional>
-#include <set>
 #include <string>
-#include <vector>
 
 #include "proxy/client/async_client.h"
 #include "proxy/control/discovery/address_choice.h"
 #include "proxy/control/discovery/io/lookup.h"
+#include "proxy/control/discovery/named_backends.h"
 #include "proxy/control/io/component.h"
 #include "proxy/control/io/worker_queries.h"
 #include "proxy/control/plan/io/topology.h"
@@ -57,29 +55,13 @@ class AddressKeeper final : public Component, AddressKeeperDependencies {
   const std::map<std::string, std::string>& problems() const { return problems_; }
 
  private:
-  /// What the plan and the map say about the backends with one name and port.
-  struct Use {
-    relay::BackendPlan server;  ///< one of them, with its login
-    cluster::Protocol protocol{};
-    base::Duration interval{};
-    std::set<std::string> pools{};
-    std::vector<cluster::BackendId> ids{};
-    std::optional<cluster::Resolution> resolution{};  ///< nullopt if there is nothing to agree on
-    std::string run_id{};
-  };
   struct Name {
-    Use use;
+    NamedBackends use;
     AddressChoice choice;
-    base::Instant looked_up{};  ///< when the last lookup began
-    bool is_looking_up = false;
     client::ConnectionId check{};
     bool checks_binary = false;  ///< a memcached may speak only one protocol, so checks try both
-    base::Instant problem_since = base::kNever;
   };
 
-  std::map<std::string, Use> find_uses() const;
-  void add_uses_of_map(std::map<std::string, Use>& uses) const;
-  bool is_trusted(const Use& use, const std::string& ip) const;
   Name* find(const std::string& address);
   void look_up_names(base::Instant now);
   void on_lookup(const std::string& address, const Lookup& lookup);

@@ -160,5 +160,24 @@ TEST_CASE("a host without a route to the agreed address uses the server's other 
   CHECK(view.choice.address() == "fd00::1");
 }
 
+TEST_CASE("a name in doubt is looked up sooner, and only a lasting problem is reported") {
+  using namespace std::chrono_literals;
+  const base::Instant start = base::Instant{} + 1h;
+  NameView view;
+  CHECK(view.choice.next_lookup(5s, 1) <= start);
+  view.choice.begin_lookup(start);
+  CHECK(view.choice.next_lookup(5s, 1) == base::kNever);
+  view.begin_at("10.0.0.1");
+  view.look_up({"10.0.0.1"});
+  CHECK(view.choice.next_lookup(5s, 1) == start + 5s);
+  CHECK(view.choice.next_lookup(5s, 1000) == start + 10s);
+  view.look_up({"10.0.0.9"});
+  CHECK(view.choice.next_lookup(5s, 1) == start + 200ms);
+  CHECK_FALSE(view.choice.lasting_problem(start));
+  CHECK(view.choice.lasting_problem(start + 3s));
+  view.look_up({"10.0.0.1"});
+  CHECK_FALSE(view.choice.lasting_problem(start + 4s));
+}
+
 }  // namespace
 }  // namespace quorate::control
