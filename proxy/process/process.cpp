@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "proxy/client/latest_backends.h"
 #include "proxy/common/atomic_file.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
@@ -622,6 +623,7 @@ void Process::apply_settings(config::Settings next) {
 void Process::publish_plan() {
   const auto former = topology_.shared_plan();
   topology_.build_plan(settings_, discoverer_.all_found(), membership_.session());
+  client::set_latest_backends(topology_.plan());
   const auto& served = topology_.plan().pools;
   for (const auto& pool : former->pools) {
     if (pool == nullptr || (pool->id < served.size() && served[pool->id] != nullptr)) continue;

@@ -15,16 +15,10 @@ constexpr size_t kBytesPerName = 80;  // what a set needs besides the name
 
 void ChangeFeed::catch_up() {
   retry_policy_.run([this] {
-    if (!is_subscribed_) subscribe();
+    if (!is_subscribed_) subscribe(*server_);
+    is_subscribed_ = true;
     try {
-      // Redis sends the names at the end of a turn of its loop, which may be behind the first
-      // reply.
-      const Words request =
-          side_ == Side::kSource ? Words{"PING"} : Words{"CLIENT", "TRACKING", "ON", "BCAST"};
-      for (int turns = 0; turns < 2; ++turns) {
-        server_.send(std::vector<Words>{request});
-        while (!receive()) retry_policy_.check();
-      }
+      receive_all();
     } catch (const TransientError&) {
       lose_connection();
       throw;
@@ -32,17 +26,39 @@ void ChangeFeed::catch_up() {
   });
 }
 
+void ChangeFeed::receive_all() {
+  // Redis sends the names at the end of a turn of its loop, which may be behind the first reply.
+  const Words request =
+      side_ == Side::kSource ? Words{"PING"} : Words{"CLIENT", "TRACKING", "ON", "BCAST"};
+  for (int turns = 0; turns < 2; ++turns) {
+    server_->send(std::vector<Words>{request});
+    while (!receive()) retry_policy_.check();
+  }
+}
+
+void ChangeFeed::replace_connection() {
+  auto next = std::make_unique<Server>(endpoint_);
+  try {
+    subscribe(*next);
+  } catch (const Error&) {
+    return;  // the server may not know the password yet
+  }
+  receive_all();
+  server_ = std::move(next);
+}
+
 void ChangeFeed::listen() {
   constexpr int kMaxMessages = 100'000;  // a busy server must not stop the copy
   try {
-    for (int i = 0; i < kMaxMessages && is_subscribed_ && server_.has_input(); ++i) receive();
+    for (int i = 0; i < kMaxMessages && is_subscribed_ && server_->has_input(); ++i) receive();
+    if (is_subscribed_ && server_->has_old_login()) replace_connection();
   } catch (const TransientError&) {
     lose_connection();
   }
 }
 
 void ChangeFeed::disconnect() {
-  server_.disconnect();
+  server_->disconnect();
   is_subscribed_ = false;
 }
 
@@ -64,30 +80,27 @@ Words ChangeFeed::take_keys() {
 
 std::optional<std::string> ChangeFeed::take_gap() { return std::exchange(gap_, {}); }
 
-void ChangeFeed::subscribe() {
-  server_.disconnect();
+void ChangeFeed::subscribe(Server& server) const {
+  server.disconnect();
   if (side_ == Side::kPool) {
-    server_.require(server_.ask({"HELLO", "3"}), "HELLO");
-    is_subscribed_ = true;  // by the requests of catch_up()
-    return;
+    server.require(server.ask({"HELLO", "3"}), "HELLO");
+    return;  // receive_all() turns the tracking on
   }
   const std::string id =
-      server_.require(server_.ask({server_.client_command(), "ID"}), "CLIENT ID").text;
-  server_.require(
-      server_.ask({server_.client_command(), "TRACKING", "ON", "REDIRECT", id, "BCAST"}),
-      "CLIENT TRACKING (Redis 6.0 or newer)");
-  server_.require(server_.ask({"SUBSCRIBE", "__redis__:invalidate"}), "SUBSCRIBE");
-  is_subscribed_ = true;
+      server.require(server.ask({server.client_command(), "ID"}), "CLIENT ID").text;
+  server.require(server.ask({server.client_command(), "TRACKING", "ON", "REDIRECT", id, "BCAST"}),
+                 "CLIENT TRACKING (Redis 6.0 or newer)");
+  server.require(server.ask({"SUBSCRIBE", "__redis__:invalidate"}), "SUBSCRIBE");
 }
 
 bool ChangeFeed::receive() {
   if (side_ == Side::kPool) {
-    RespTree push = server_.require(server_.receive(), "CLIENT TRACKING");
+    RespTree push = server_->require(server_->receive(), "CLIENT TRACKING");
     if (push.is_text()) return true;
     if (element(push, 0).text == "invalidate") take_names(element(push, 1));
     return false;
   }
-  RespTree message = server_.require(server_.receive(), "PING");
+  RespTree message = server_->require(server_->receive(), "PING");
   if (element(message, 0).text != "message") return element(message, 0).text == "pong";
   take_names(element(message, 2));
   return false;

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -29,11 +30,14 @@ class ChangeFeed {
   /// `bound` names `max_bytes` for the operator, and must be a literal.
   ChangeFeed(const Endpoint& endpoint, Side side, size_t max_bytes, const char* bound,
              RetryPolicy& retry_policy)
-      : server_(endpoint),
+      : endpoint_(endpoint),
         side_(side),
         max_bytes_(max_bytes),
         bound_(bound),
-        retry_policy_(retry_policy) {}
+        retry_policy_(retry_policy) {
+    endpoint_.subscribes = true;
+    server_ = std::make_unique<Server>(endpoint_);
+  }
 
   /// From now on, the feed forgets the keys for which `is_wanted` returns false.
   void keep_only(std::function<bool(const std::string&)> is_wanted) {
@@ -60,14 +64,18 @@ class ChangeFeed {
   std::optional<std::string> take_gap();
 
  private:
-  void subscribe();
+  void subscribe(Server& server) const;
+  void receive_all();
+  /// Goes on with a connection that has the new login. Both report changes for a moment.
+  void replace_connection();
   /// Returns true for the reply that catch_up() waits for.
   bool receive();
   void take_names(RespTree& names);
   void open_gap(std::string reason);
   void lose_connection();
 
-  Server server_;
+  Endpoint endpoint_;
+  std::unique_ptr<Server> server_;
   Side side_;
   size_t max_bytes_;
   const char* bound_;

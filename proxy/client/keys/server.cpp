@@ -55,6 +55,7 @@ void Server::abandon(std::string_view error, std::string_view subject) {
 
 void Server::send(std::string_view requests, size_t count) {
   connection();
+  if (!endpoint_.is_memcached && !endpoint_.subscribes && has_old_login()) log_in_again();
   endpoint_.hides_misses ? write(redis::without_key_misses(requests)) : write(requests);
   unread_ = count;
 }
@@ -117,6 +118,9 @@ void Server::disconnect() {
 void Server::connect() {
   disconnect();
   if (std::exchange(has_connected_, true) && endpoint_.connects_once) lose();
+  if (endpoint_.renew_login) endpoint_.renew_login(endpoint_);
+  login_ = {endpoint_.user, endpoint_.password};
+  has_tls_ = static_cast<bool>(endpoint_.address.tls);
   auto& opened = client_.emplace(endpoint_.address, protocol_at(endpoint_), endpoint_.timeout);
   if (!opened.ok()) lose();
   if (endpoint_.canceller) endpoint_.canceller->add(opened.descriptor());
@@ -172,6 +176,21 @@ void Server::log_in() {
       protocol_at(endpoint_), needs_user ? "default" : endpoint_.user, endpoint_.password);
   if (endpoint_.is_memcached) return require_line(request, "STORED", "login");
   require(exchange(request), "AUTH");
+}
+
+bool Server::has_old_login() {
+  if (!endpoint_.renew_login || common::monotonic_now() < next_look_at_login_) return false;
+  next_look_at_login_ = common::monotonic_now() + std::chrono::milliseconds(200);
+  endpoint_.renew_login(endpoint_);
+  return !endpoint_.password.empty() && login_ != std::pair(endpoint_.user, endpoint_.password);
+}
+
+/// After a refusal, the connection keeps its login.
+void Server::log_in_again() {
+  if (endpoint_.address.tls && !has_tls_) return;  // the password must not travel in plain text
+  const std::string request =
+      client::login_request(config::Protocol::kRedis, endpoint_.user, endpoint_.password);
+  if (exchange(request).is_ok()) login_ = {endpoint_.user, endpoint_.password};
 }
 
 void Server::ask_for_stored_values() {

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -82,6 +83,10 @@ struct Endpoint {
   std::string connection_name{};
   std::string client_command = "CLIENT";  ///< differs after `rename-command`
   std::shared_ptr<Canceller> canceller{};
+  /// Sets the present user, password and TLS settings. An open connection to a Redis then sends
+  /// AUTH before other requests, so a MULTI must be sent together with its EXEC. May be empty.
+  std::function<void(Endpoint&)> renew_login{};
+  bool subscribes = false;  ///< the connection cannot send AUTH
 };
 
 class Server {
@@ -121,12 +126,16 @@ class Server {
 
   bool has_input() const;
   void disconnect();
+  /// Returns true if Endpoint::renew_login has another login than the open connection. It looks
+  /// only five times a second, because the server may refuse that login for a while.
+  bool has_old_login();
 
  private:
   void connect();
   /// Throws the Error for a connection that has ended.
   [[noreturn]] void lose();
   void log_in();
+  void log_in_again();
   void ask_for_stored_values();
   /// Sends a request to memcached, and throws unless the reply is this line.
   void require_line(std::string_view request, std::string_view line, std::string_view subject);
@@ -136,6 +145,9 @@ class Server {
   Endpoint endpoint_;
   std::optional<client::BlockingClient> client_;
   Input input_{nullptr, 0};
+  std::pair<std::string, std::string> login_;  // of the open connection: the user and the password
+  bool has_tls_ = false;
+  base::Instant next_look_at_login_{};
   bool is_ready_ = false;
   bool has_connected_ = false;
   size_t unread_ = 0;

@@ -160,12 +160,6 @@ void KeyCopier::require_no_evictions(size_t node) {
   throw keys::Error(target.server().label + " has evicted keys, so it has no room for the copies");
 }
 
-void KeyCopier::renew_logins(const relay::ServingPlan& plan) {
-  for (auto& [index, node] : nodes_) {
-    if (node.renew_login(plan)) readers_.erase(index);
-  }
-}
-
 void KeyCopier::listen() {
   retry_policy_.check();
   for (auto& [index, source] : sources_) source.feed.listen();

@@ -64,8 +64,6 @@ class KeyCopier {
   /// for the operator if that fails again, and else an empty text.
   std::string clean_up();
 
-  /// Further connections use the logins of this plan. Call it only between two steps.
-  void renew_logins(const relay::ServingPlan& plan);
   /// Takes the names that the feeds have received, so that the servers need not hold them. Also
   /// keeps the connections in use, because a server may close idle ones.
   void listen();

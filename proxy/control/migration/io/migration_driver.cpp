@@ -132,7 +132,6 @@ class Copier {
     if (task.step == CopierStep::kConnect) return connect(task);
     ASSERT(keys_ && fence_);
     if (!idle_failure_.empty()) return result_with(CopierResult::End::kFailed, idle_failure_);
-    keys_->renew_logins(*order.plan);
     const auto endpoint_of_replica = [&](cluster::BackendSerial serial) {
       const auto found = std::ranges::find_if(order.plan->backends, [&](const auto& one) {
         return one != nullptr && one->serial == serial;

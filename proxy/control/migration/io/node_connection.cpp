@@ -11,6 +11,7 @@
 #include "consensus/base/text.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/client/keys/error.h"
+#include "proxy/client/latest_backends.h"
 
 namespace quorate::control {
 
@@ -74,7 +75,13 @@ keys::Endpoint endpoint_of_node(const relay::BackendPlan& server, base::Duration
           .login_advice = "the proxy's user needs this right for a migration",
           .max_value_bytes = 64 * limits::kMiB,
           .timeout = timeout,
-          .connects_once = true};
+          .connects_once = true,
+          .renew_login = [server](keys::Endpoint& endpoint) {
+            const relay::BackendPlan latest = client::with_latest_login(server);
+            endpoint.address = client::address_of(latest);
+            endpoint.user = latest.user;
+            endpoint.password = latest.password;
+          }};
 }
 
 void raise_migration_fence(keys::Keyspace& server, const std::string& pool, uint64_t fence) {
@@ -106,17 +113,6 @@ NodeConnection::NodeConnection(const MigrationSite& site, size_t node, keys::End
   endpoint_.hides_misses =
       may_make_events() && events_.value_or("m").find('m') != std::string::npos;
   if (endpoint_.hides_misses) keyspace_.hide_misses();
-}
-
-bool NodeConnection::renew_login(const relay::ServingPlan& plan) {
-  const relay::BackendPlan* now = plan.find_backend(server().id);
-  if (now == nullptr || now->serial != server().serial ||
-      (now->user == endpoint_.user && now->password == endpoint_.password)) {
-    return false;
-  }
-  endpoint_.user = now->user;
-  endpoint_.password = now->password;
-  return true;
 }
 
 std::optional<std::string> NodeConnection::publish(const redis::EventMarker& marker) {

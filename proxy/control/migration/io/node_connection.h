@@ -59,8 +59,6 @@ class NodeConnection {
   const std::string& run_id() const { return run_id_; }
   keys::Keyspace& keyspace() { return keyspace_; }
 
-  /// Gives endpoint() the login that the server has in a later plan. Returns true if it is new.
-  bool renew_login(const relay::ServingPlan& plan);
   /// Returns the pool's databases that have keys, each with their number.
   std::map<uint32_t, uint64_t> sizes();
   /// Passes the pool's keys to `visit`, in pages, until that returns false.

@@ -17,6 +17,7 @@
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/client/keys/listing.h"
+#include "proxy/client/latest_backends.h"
 #include "proxy/common/clock.h"
 #include "proxy/member/random.h"
 
@@ -31,7 +32,8 @@ constexpr uint64_t kKeysInSample = 10'000;
 /// Limit of memcached keys that are buffered for deletion. More orphans need another listing.
 constexpr size_t kMaxKeptOrphans = 250'000;
 
-BlockingClient connect_to(const relay::BackendPlan& server, const SweepOptions& order) {
+BlockingClient connect_to(const relay::BackendPlan& planned, const SweepOptions& order) {
+  const relay::BackendPlan server = client::with_latest_login(planned);
   return {client::address_of(server),
           order.protocol,
           {.user = server.user, .password = server.password},
@@ -110,6 +112,17 @@ class ServerSweep {
     fail(server, command, (reply.is_error() ? "-" : "") + reply.summary());
   }
 
+  /// A server may end the connections of a former login. After a refusal, the next page tries
+  /// again.
+  void renew_login(BlockingClient& server) {
+    const relay::BackendPlan latest = client::with_latest_login(login_);
+    const bool is_new = latest.user != login_.user || latest.password != login_.password;
+    // A password that the file protects with TLS is never sent in plain text.
+    if (!is_new || latest.password.empty() || (latest.tls && !login_.tls)) return;
+    server.send(client::login_request(order_.protocol, latest.user, latest.password));
+    if (server.receive_tree().is_ok()) login_ = latest;
+  }
+
   void sweep_redis() {
     BlockingClient server = connect();
     if (order_.connection_name.empty()) {
@@ -148,6 +161,7 @@ class ServerSweep {
     std::string cursor = "0";
     do {
       pace();
+      renew_login(server);
       keys::ask_for_page(server, cursor);
       const auto page = keys::receive_page(server, cursor);
       if (!page) return fail(server, "SCAN", page.error());
@@ -219,6 +233,7 @@ class ServerSweep {
 
   const OrphanFinder& finder_;
   const SweepOptions& order_;
+  relay::BackendPlan login_ = client::with_latest_login(finder_.server());
   SweptServer result_;
   uint64_t listed_ = 0;
   const base::Instant began_ = common::monotonic_now();
