@@ -113,10 +113,13 @@ class RedisDialect final : public relay::Dialect {
     return connection_.exec_replies.has(session);
   }
   std::string subscribe_commands(const Session& session) override {
-    return shared_.subscriptions.commands_of(session);
+    return (session.monitor != nullptr ? "*1\r\n$7\r\nMONITOR\r\n" : "") +
+           (session.is_subscribed() ? shared_.subscriptions.commands_of(session) : "");
   }
   Wait await_messages(Session& session) override {
-    return shared_.feeds.has_received_all(session) ? Wait::kNone : Wait::kQuestion;
+    const bool has_all =
+        shared_.monitors.has_received_all(session) && shared_.feeds.has_received_all(session);
+    return has_all ? Wait::kNone : Wait::kQuestion;
   }
 
   bool redirect(link::Link& link, const link::ReplyPiece& error) override {

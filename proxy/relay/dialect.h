@@ -173,7 +173,7 @@ class Dialect {
   virtual bool take_back(Session&) { return false; }
   /// Returns true if the session's next command has been executed, and only fetches its reply.
   virtual bool keeps_reply(const Session&) { return false; }
-  /// Returns the commands that give a new session the subscriptions of this one.
+  /// Returns the commands that give a new session the subscriptions and the MONITOR of this one.
   virtual std::string subscribe_commands(const Session&) { return {}; }
   /// Returns Wait::kNone if the subscriber has all messages that were published before the first
   /// call. Otherwise the caller asks again, but not while the session has Wait::kQuestion.

@@ -21,7 +21,7 @@ struct MovedClient {
   /// The most bytes of `unread` in an announcement.
   static constexpr size_t kMaxSubscribeBytes = 24 * limits::kMiB;
 
-  /// A subscriber moves in two steps: see relay/clients/session_transfer.h.
+  /// A subscriber or a monitor moves in two steps: see relay/clients/session_transfer.h.
   enum class Step : uint8_t {
     kOnly,
     kAnnouncement,  ///< the client stays so far; `unread` has the commands that subscribe
@@ -30,6 +30,7 @@ struct MovedClient {
   struct TopicCounts {
     uint64_t of_pool = 0;
     uint64_t of_sentinel = 0;
+    bool monitors = false;
 
     bool operator==(const TopicCounts&) const = default;
   };
@@ -75,14 +76,16 @@ struct MovedClient {
   PeerAddress peer{};  ///< from a header of the PROXY protocol; without an IP for other clients
 
   Step step = Step::kOnly;
-  TopicCounts topics{};     ///< only in an announcement
-  bool watch_lost = false;  ///< the client has watched keys, so its next EXEC gets nil
+  TopicCounts topics{};      ///< only in an announcement
+  bool watch_lost = false;   ///< the client has watched keys, so its next EXEC gets nil
+  bool is_in_multi = false;  ///< the queued commands are lost, so EXEC gets -EXECABORT
   bool is_redirect_target = false;
   std::optional<Tracking> tracking{};
 
   /// Returns true if the client needs the fields from `step` on.
   bool has_state() const {
-    return step != Step::kOnly || watch_lost || is_redirect_target || tracking.has_value();
+    return step != Step::kOnly || watch_lost || is_in_multi || is_redirect_target ||
+           tracking.has_value();
   }
   bool operator==(const MovedClient&) const = default;
 };

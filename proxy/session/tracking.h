@@ -106,11 +106,13 @@ struct Monitor {
   struct Feed {
     link::Link* link = nullptr;
     bool is_confirmed = false;  ///< the backend has confirmed MONITOR
+    bool is_flushing = false;   ///< see Monitors::has_received_all()
     std::string held;           ///< a line that arrives in pieces
   };
   std::vector<Feed> feeds;
   std::string refusal;     ///< a backend's error, without its "-"
   bool has_begun = false;  ///< the client has received the OK for MONITOR
+  bool is_flushing = false;
 };
 
 }  // namespace quorate::session

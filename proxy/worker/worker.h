@@ -72,7 +72,8 @@ class Worker {
   void report_quiescence(quorum::OwnerWork work, std::function<void(bool)> answer);
   /// Stops accepting, and passes each client to `take` when it can move to another process. `take`
   /// runs on the worker's thread. A client leaves only within the sum of allow_transfers().
-  void give_clients(bool takes_state, std::function<void(TransferBatch)> take);
+  void give_clients(relay::SessionTransfer::Options options,
+                    std::function<void(TransferBatch)> take);
   void allow_transfers(uint32_t count);
   /// See relay::SessionTransfer::on_answer().
   void on_announced(uint64_t client_id, bool is_subscribed);
@@ -111,8 +112,9 @@ class Worker {
  private:
   struct Dialects;  // hidden, so that the control thread's code does not compile their headers
   struct Export {
-    Export(relay::Core& core, bool takes_state, std::function<void(TransferBatch)> taker)
-        : transfer(core, takes_state), take(std::move(taker)) {}
+    Export(relay::Core& core, const relay::SessionTransfer::Options& options,
+           std::function<void(TransferBatch)> taker)
+        : transfer(core, options), take(std::move(taker)) {}
 
     relay::SessionTransfer transfer;
     std::function<void(TransferBatch)> take;

@@ -25,10 +25,11 @@ bool is_unix_socket(int descriptor) {
 
 }  // namespace
 
-void Worker::give_clients(bool takes_state, std::function<void(TransferBatch)> take) {
-  mailbox_.post([this, takes_state, take = std::move(take)] {
+void Worker::give_clients(relay::SessionTransfer::Options options,
+                          std::function<void(TransferBatch)> take) {
+  mailbox_.post([this, options, take = std::move(take)] {
     listeners_.close();
-    export_ = std::make_unique<Export>(core_, takes_state, take);
+    export_ = std::make_unique<Export>(core_, options, take);
     if (stopping_) return;
     // Another callback, so that a worker without an upgrade checks nothing.
     uv_prepare_stop(&prepare_);

@@ -16,7 +16,7 @@ constexpr uint32_t kClientsOfWorker = 32;
 
 ClientTransfer::ClientTransfer(Channel& channel, const control::Workers& workers,
                                common::Mailbox& mailbox, uint16_t format,
-                               std::function<void()> before_clients)
+                               base::Duration drain_timeout, std::function<void()> before_clients)
     : channel_(channel),
       workers_(workers),
       takes_state_(format > kOldestFormat),
@@ -25,7 +25,7 @@ ClientTransfer::ClientTransfer(Channel& channel, const control::Workers& workers
   channel_.set_listener(*this);
   for (uint32_t worker = 0; worker < workers_.size(); ++worker) {
     workers_[worker]->give_clients(
-        takes_state_, [this, worker, &mailbox](worker::TransferBatch clients) {
+        {takes_state_, drain_timeout}, [this, worker, &mailbox](worker::TransferBatch clients) {
           mailbox.post(
               [this, worker, held = std::make_shared<worker::TransferBatch>(std::move(clients))] {
                 on_clients(worker, *held);

@@ -25,7 +25,8 @@ class ClientTransfer final : private Channel::Listener {
  public:
   /// Makes the workers stop accepting. `before_clients` sends what the clients may depend on.
   ClientTransfer(Channel& channel, const control::Workers& workers, common::Mailbox& mailbox,
-                 uint16_t format, std::function<void()> before_clients);
+                 uint16_t format, base::Duration drain_timeout,
+                 std::function<void()> before_clients);
 
   /// Returns false if a worker of this process must take the client first.
   bool can_pass_on(const session::MovedClient& client) const {

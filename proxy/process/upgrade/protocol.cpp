@@ -82,7 +82,8 @@ struct UpgradeFormat {
     }
     if ((selection & kHasState) != 0) {
       io.choice(m.step, Step::kAnnounced);
-      io(m.topics.of_pool, m.topics.of_sentinel, m.watch_lost, m.is_redirect_target);
+      io(m.topics.of_pool, m.topics.of_sentinel, m.topics.monitors, m.watch_lost, m.is_in_multi,
+         m.is_redirect_target);
       bool tracks = m.tracking.has_value();
       auto tracking = m.tracking.value_or(session::MovedClient::Tracking{});
       io(tracks, tracking);

@@ -135,7 +135,7 @@ void Upgrader::on_replaced() {
   if (std::exchange(has_postponed_reload_, false)) ::kill(successor, SIGHUP);
   replaced_at_ = common::monotonic_now();
   client_transfer_.emplace(channel_, workers_, mailbox_, successor_.format(),
-                           [this] { state_.send_new_scripts(channel_); });
+                           settings_.drain_timeout, [this] { state_.send_new_scripts(channel_); });
   sockets_.leave_files();
   listeners_.close_all();
   admin_port_.hand_over();

@@ -1,6 +1,7 @@
 #include "proxy/redis/pushes/monitors.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
@@ -39,8 +40,8 @@ constexpr std::string_view kOwnWords[] = {
 };
 
 bool is_proxy_request(std::string_view line) {
-  // These are the replies to OwnCommands.
-  if (line == "+PONG\r\n" || line == "+OK\r\n" || line.starts_with('-')) return true;
+  // These are the replies to OwnCommands, and to has_received_all().
+  if (line == "+PONG\r\n" || line == "+OK\r\n" || !line.starts_with('+')) return true;
   constexpr std::string_view kBehindAddress = "] ";
   const size_t at = line.find(kBehindAddress);
   if (at == std::string_view::npos) return false;
@@ -123,6 +124,21 @@ void Monitors::end(Session& session) {
   for (const Feed& feed : monitor->feeds) relay_.closer.give_up(*feed.link);
 }
 
+bool Monitors::has_received_all(Session& session) {
+  if (session.monitor == nullptr) return true;
+  Monitor& monitor = *session.monitor;
+  if (!monitor.is_flushing) {
+    for (Feed& feed : monitor.feeds) {
+      // The reply to a PING could be that of an earlier heartbeat.
+      feed.is_flushing = feed.is_confirmed;
+      if (feed.is_flushing)
+        relay_.requests.append(*feed.link, wire::encode_command({"CLIENT", "ID"}));
+    }
+  }
+  monitor.is_flushing = std::ranges::any_of(monitor.feeds, &Feed::is_flushing);
+  return !monitor.is_flushing;
+}
+
 void Monitors::on_answer(Session* session, link::Link& link, const link::Pending&,
                          std::string_view answer) {
   if (session == nullptr || session->monitor == nullptr) return;
@@ -144,6 +160,8 @@ bool Monitors::on_push(link::Link& link, const link::ReplyPiece& piece) {
   if (feed == feeds.end()) return false;
   if (!session->monitor->has_begun || session->dead || session->closing) return true;
   if (piece.whole()) {
+    if (!piece.view().starts_with('+') && std::exchange(feed->is_flushing, false))
+      relay_.clients.on_answer(session->id);
     if (!is_proxy_request(piece.view())) relay_.output.push(session->id, piece.view());
     return true;
   }
@@ -163,6 +181,7 @@ void Monitors::on_link_lost(Session& session, const link::Link& link) {
   const auto feed = std::ranges::find(feeds, &link, &Feed::link);
   if (feed == feeds.end()) return;
   const bool was_confirmed = feed->is_confirmed;
+  if (feed->is_flushing) relay_.clients.on_answer(session.id);
   feeds.erase(feed);
   const Backend& backend = relay_.backends[link.backend()];
   if (!was_confirmed || !session.monitor->has_begun || backend.removed()) return;

@@ -28,6 +28,9 @@ class Monitors final : public QuestionReceiver {
   DispatchResult begin(Session& session);
   /// Ends monitoring after RESET, or when the session closes.
   void end(Session& session);
+  /// Returns true if the lines of all commands before the first call have arrived. Otherwise the
+  /// session must wait with Wait::kQuestion.
+  bool has_received_all(Session& session);
 
   /// Takes the lines that arrive on the links of monitors.
   bool on_push(link::Link& link, const link::ReplyPiece& piece) override;

@@ -16,10 +16,18 @@ constexpr base::Duration kIdleSearch = std::chrono::milliseconds(20);
 constexpr size_t kInterruptsAtOnce = 32;
 /// The time in which a transaction can end by itself.
 constexpr base::Duration kTimeForWatch = std::chrono::seconds(1);
+/// The time before drain_timeout in which the clients with an open MULTI move.
+constexpr base::Duration kTimeToMove = std::chrono::seconds(2);
+constexpr std::string_view kOpenInUpgrade =
+    "ERR the transaction was not executed: it has outlasted an upgrade of the proxy";
 constexpr base::Duration kAnnounceAgain = std::chrono::seconds(1);
 
 bool is_ending(const Session& session) {
   return session.io == nullptr || session.closing || session.input_ended;
+}
+
+bool moves_in_two_steps(const Session& session) {
+  return session.is_subscribed() || session.monitor != nullptr;
 }
 
 bool fits_message(const Session& session) {
@@ -42,7 +50,7 @@ bool is_inside_command(Core& core, const Session& session) {
     }
   }
   return session.has_topics_left() || session.dump != nullptr || session.is_renaming() ||
-         session.large != nullptr ||
+         session.large != nullptr || (session.monitor != nullptr && !session.monitor->has_begun) ||
          (session.tracking != nullptr && session.tracking->change != nullptr) ||
          core.dialects.of(session).keeps_reply(session);
 }
@@ -105,13 +113,13 @@ MovedClient::Tracking tracking_of(const session::Tracking& tracking) {
 // --- the old process ---
 
 bool SessionTransfer::has_movable_state(const Session& session) const {
-  if (is_ending(session) || session.is_canary || session.is_expected || session.monitor != nullptr)
-    return false;
-  if (session.listens() && !takes_state_) return false;
-  // Only the server has the commands of an open MULTI.
-  if (session.transaction != nullptr &&
-      (!takes_state_ || session.transaction->open || core_.turn.now() < watches_end_)) {
-    return false;
+  if (is_ending(session) || session.is_canary || session.is_expected) return false;
+  if ((session.listens() || session.transaction != nullptr) && !options_.takes_state) return false;
+  if (session.transaction != nullptr) {
+    const base::Duration drain = options_.drain_timeout;
+    const base::Duration time_to_end =
+        session.transaction->open ? drain - std::min(drain / 2, kTimeToMove) : kTimeForWatch;
+    if (began_ == base::kNever || core_.turn.now() < began_ + time_to_end) return false;
   }
   return !announced_.contains(session.client_id) && !is_inside_command(core_, session) &&
          fits_message(session);
@@ -127,7 +135,7 @@ bool SessionTransfer::is_ready(const Session& session) const {
   const bool only_sends = session.slots.in_flight() == 0 &&
                           (session.wait == Wait::kNone || session.wait == Wait::kOutput ||
                            session.wait == Wait::kTransfer);
-  return is_between_commands(session) || (session.is_subscribed() && only_sends);
+  return is_between_commands(session) || (moves_in_two_steps(session) && only_sends);
 }
 
 bool SessionTransfer::holds(Session& session) {
@@ -139,7 +147,7 @@ bool SessionTransfer::holds(Session& session) {
 }
 
 std::vector<Session*> SessionTransfer::ready(size_t max) {
-  watches_end_ = std::min(watches_end_, core_.turn.now() + kTimeForWatch);
+  began_ = std::min(began_, core_.turn.now());
   std::vector<Session*> leaving;
   for (auto entry = announced_.begin(); entry != announced_.end();) {
     if (!advance(entry->first, entry->second)) {
@@ -206,7 +214,7 @@ bool SessionTransfer::advance(uint64_t client_id, Announced& announced) {
       session->wait = wait;
     } else if (fits_message(*session)) {
       announced.stage = kMuted;
-      session->subscriber->is_muted = true;
+      session->own_subscriber().is_muted = true;
     } else {
       withdrawn_.push_back(client_id);
       keep(*session, announced);
@@ -240,7 +248,7 @@ void SessionTransfer::on_answer(uint64_t client_id, bool is_subscribed) {
 
 MovedClient::Step SessionTransfer::step_of(const Session& session) const {
   if (announced_.contains(session.client_id)) return MovedClient::Step::kAnnounced;
-  return session.is_subscribed() ? MovedClient::Step::kAnnouncement : MovedClient::Step::kOnly;
+  return moves_in_two_steps(session) ? MovedClient::Step::kAnnouncement : MovedClient::Step::kOnly;
 }
 
 MovedClient SessionTransfer::export_session(Session& session) {
@@ -256,6 +264,7 @@ MovedClient SessionTransfer::export_session(Session& session) {
   }
   announced_.erase(session.client_id);
   client.watch_lost = session.transaction != nullptr;
+  client.is_in_multi = client.watch_lost && session.transaction->open;
   client.is_redirect_target =
       session.subscriber != nullptr && session.subscriber->is_redirect_target;
   if (session.tracking != nullptr) client.tracking = tracking_of(*session.tracking);
@@ -300,6 +309,12 @@ bool import_session(Core& core, Session& session, const MovedClient& client) {
                              .has_sentinel_login = client.has_sentinel_login};
   }
   if (client.watch_lost) session.begin_transaction().watch_lost = true;
+  if (client.is_in_multi) {
+    session::Transaction& transaction = session.begin_transaction();
+    transaction.open = transaction.aborted = true;
+    transaction.abort_reason = kOpenInUpgrade;
+    transaction.multi = "*1\r\n$5\r\nMULTI\r\n";
+  }
   core.receivers.notify(&Receiver::on_session_imported, session, client);
   if (client.at_sentinel_port) {
     session.limit_to_sentinel();
@@ -318,9 +333,11 @@ bool has_run_all(const Session& session) {
 
 MovedClient::TopicCounts topic_counts_of(const Session& session) {
   const session::Subscriber* subscriber = session.subscriber.get();
-  if (subscriber == nullptr) return {};
+  const bool monitors = session.monitor != nullptr;
+  if (subscriber == nullptr) return {.monitors = monitors};
   return {.of_pool = subscriber->count() + subscriber->count(session::TopicKind::kShard),
-          .of_sentinel = subscriber->sentinel_topics.size()};
+          .of_sentinel = subscriber->sentinel_topics.size(),
+          .monitors = monitors};
 }
 
 }  // namespace quorate::relay

@@ -12,8 +12,11 @@
 //   sends those published so far ◄──── answer ────── keeps the messages from now on
 //   sends no more ───────────── the client ────────► sends the kept messages
 //
-// Other clients go on as before: they are monitoring, inside MULTI, or in the middle of a command.
-// They leave as soon as they are movable.
+// The same holds for a monitor and its lines.
+//
+// Other clients go on as before: they are inside MULTI, or in the middle of a command. They leave
+// as soon as they are movable. Only the server may have the commands of a MULTI. So one that is
+// still open shortly before drain_timeout is discarded, and its client moves.
 #pragma once
 
 #include <cstddef>
@@ -31,9 +34,13 @@ namespace quorate::relay {
 
 class SessionTransfer final : private Pauses::Gate {
  public:
-  /// Without `takes_state`, the other process takes no client that is subscribed, tracks or
-  /// watches.
-  SessionTransfer(Core& core, bool takes_state) : core_(core), takes_state_(takes_state) {
+  struct Options {
+    /// If false, the other process takes no client that listens, or has a transaction.
+    bool takes_state = false;
+    base::Duration drain_timeout{};
+  };
+
+  SessionTransfer(Core& core, const Options& options) : core_(core), options_(options) {
     core_.pauses.set_gate(this);
   }
   ~SessionTransfer() override { core_.pauses.set_gate(nullptr); }
@@ -78,13 +85,13 @@ class SessionTransfer final : private Pauses::Gate {
   void keep(Session& session, Announced& announced);
 
   Core& core_;
-  const bool takes_state_;
+  const Options options_;
   std::map<uint64_t, base::SlabId> held_;    // by client id
   std::map<uint64_t, Announced> announced_;  // by client id
   std::vector<uint64_t> withdrawn_;
   std::vector<base::SlabId> idle_;
   base::Instant next_search_{};
-  base::Instant watches_end_ = base::kNever;
+  base::Instant began_ = base::kNever;  // the first call of ready()
 };
 
 /// Returns false if the client must be closed, as a reload would close it, or because the pool no

@@ -203,16 +203,20 @@ class Clients(WithClients):
         self.assertEqual((first.old.wait(60), second.old.wait(60)), (0, 0))
         self.assertEqual((plain.ask("PUBLISH", "news", "x"), busy.read()), (1, [b"message", b"news", b"x"]))
 
-    def test_at_drain_timeout_an_open_transaction_and_a_monitor_are_closed(self):
-        proxy = self.quorate(
-            {"p": {"backends": [self.redis().address], "users": "user default on nopass ~* &* +@all"}},
-            top={"drain_timeout": "1s"},
-        )
-        plain, busy = self.client(proxy.address()), self.client(proxy.address(), ("MULTI",), ("SET", "k", "v"))
-        monitoring = self.client(proxy.address(), ("MONITOR",))
+    def test_a_transaction_that_stays_open_is_discarded_and_its_client_moves(self):
+        proxy = self.quorate({"p": {"backends": [self.redis().address]}}, top={"drain_timeout": "4s"})
+        busy = self.client(proxy.address(), ("MULTI",), ("SET", "k", "v"))
         self.upgrade_all(proxy)
-        self.assertRaises(EOFError, lambda: [monitoring.read() for _ in range(1000)])
-        self.assertTrue(busy.at_end())
+        queued, executed, value = busy.ask_all([("SET", "k", "w"), ("EXEC",), ("GET", "k")])
+        self.assertEqual((queued, value, pid_behind(busy)), (b"QUEUED", None, proxy.pid))
+        self.assertRegex(executed, b"^EXECABORT .* upgrade")
+
+    def test_at_drain_timeout_a_client_in_the_middle_of_a_value_is_closed(self):
+        proxy = self.quorate({"p": {"backends": [self.redis().address]}}, top={"drain_timeout": "1s"})
+        plain, busy = self.client(proxy.address()), self.client(proxy.address())
+        busy.send_raw(encode("SET", "k", b"v" * 20_000_000)[:-10])
+        self.upgrade_all(proxy)
+        self.assertNotIn(b"+OK", busy.file.read())
         self.assertEqual((pid_behind(plain), plain.ask("GET", "k")), (proxy.pid, None))
 
     @slow
@@ -303,6 +307,32 @@ class State(WithClients):
         with Threads(receive, subscribers), Threads(publish, [None], enough):
             olds = [upgrade(self, proxy).old for _ in range(5)]
             self.assertEqual([old.wait(60) for old in olds], [0] * 5)
+
+    def test_a_monitor_misses_no_command_in_upgrades_that_overlap(self):
+        servers = [self.redis(), self.redis()]
+        proxy = self.quorate({"p": {"backends": [one.address for one in servers], "users": USERS}})
+        monitor, enough = self.client(proxy.address(), ("AUTH", "app", "secret"), ("MONITOR",)), threading.Event()
+
+        def write(server):
+            with Resp(server.address) as direct:
+                for number in itertools.takewhile(lambda _: not enough.is_set(), itertools.count(1)):
+                    direct.ask("SET", server.address, number)
+                direct.ask("SET", server.address, "end")
+
+        def receive(_):
+            highest = {one.address.encode(): 0 for one in servers}
+            while highest:
+                self.assertRegex(line := monitor.read(), rb"^\d+\.\d+ ")
+                for key, value in re.findall(rb'"SET" "(.*)" "(.*)"', line):
+                    if value == b"end":
+                        del highest[key]
+                    else:
+                        self.assertLessEqual(int(value), highest[key] + 1)
+                        highest[key] = max(highest[key], int(value))
+
+        with Threads(receive, [None]), Threads(write, servers, enough):
+            olds = [upgrade(self, proxy).old for _ in range(2)]
+            self.assertEqual([old.wait(60) for old in olds], [0, 0])
 
     def test_a_subscriber_with_many_topics_that_does_not_read_keeps_all(self):
         proxy, _ = self.redis_pool(2, request_timeout="30s")

@@ -100,7 +100,7 @@ TEST_CASE("split commands get their replies, also if the relay keeps the buffers
 TEST_CASE("a client that can no longer move in an upgrade goes on in this process") {
   ManyClients pool;
   const simulation::Socket& server = *pool.accept_dials().front();
-  SessionTransfer transfer(pool.loop.core(), true);
+  SessionTransfer transfer(pool.loop.core(), {.takes_state = true});
   pool.client_with("GET held\r\n");
   CHECK(server.from_relay.find("held") == std::string::npos);
   pool.loop.drain();
