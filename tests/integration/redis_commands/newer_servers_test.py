@@ -157,7 +157,8 @@ class SameReplies(NewerTest):
             self.assertEqual({name: positions[name] for name in table}, table)
 
     def test_new_commands_for_all_servers_reach_all_backends(self):
-        servers = [self.redis("--commandlog-request-larger-than", "1000", program=valkey()) for _ in range(3)]
+        # Some health checks have 1,600 bytes.
+        servers = [self.redis("--commandlog-request-larger-than", "1800", program=valkey()) for _ in range(3)]
         proxy = self.in_front_of(servers, users=OPERATOR)
         client = self.client(proxy.address())
         for number, (key,) in enumerate(self.keys_by_owner(proxy, servers, 1)):
