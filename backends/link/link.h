@@ -81,8 +81,9 @@ struct RedisLinkState {
   uint64_t first_fence = 0;  ///< the migration fence in the name that the handshake sets
   uint64_t fence = 0;        ///< the migration fence in the last name that was queued
   uint64_t renamed_at = 0;   ///< the requests before this offset were routed under an older fence
-  bool is_interrupted = false;  ///< the proxy unblocks the link's command, to route it again
-  std::string run_id;           ///< the server's process; empty if the handshake has not shown it
+  bool is_interrupted = false;        ///< the proxy unblocks the link's command, to route it again
+  bool is_at_former_address = false;  ///< the backend's name has moved, so the link must end
+  std::string run_id;                 ///< the server's process; empty until the server has told it
 };
 
 /// The times from which a link's timeouts and backoff are measured.
@@ -172,6 +173,11 @@ class Link : public Channel {
   const RequestQueue& requests() const { return requests_; }
   base::RingBuffer<Pending>& pendings() { return pendings_; }
   const base::RingBuffer<Pending>& pendings() const { return pendings_; }
+
+  /// Returns true if the last request is a command that blocks.
+  bool is_blocked() const {
+    return !pendings_.empty() && pendings_[pendings_.size() - 1].is_blocking;
+  }
 
   /// Queues the Pending for the request whose bytes were just appended, and sets its `end`.
   [[gnu::always_inline]] void push(const Pending& pending) {

@@ -209,7 +209,8 @@ link::Greeting RedisDialect::greeting(const link::Link& link,
     ask_for_busy_threshold(result);
   // The near cache outlives a user's new link only if that link reaches the same process.
   const bool is_compared = pool.has_near_cache() && relay_.backends.of(link).separates_users();
-  if (pool.has_shard_replicas() || is_compared) ask_for_run_id(result);
+  if (pool.has_shard_replicas() || is_compared || link.kind() == link::LinkKind::kPinned)
+    ask_for_run_id(result);
   return result;
 }
 
@@ -221,7 +222,13 @@ link::GreetingVerdict RedisDialect::judge_greeting(const link::Link& link, std::
                   "the shard's primary is somebody's replica, so a resync would delete what "
                   "clients write there"};
     }
-    return judge_greeting_reply(link.flavor(), reply, server.run_id);
+    if (relay_.backends.pool_of(link).plan->has_shard_replicas())
+      return judge_greeting_reply(link.flavor(), reply, server.run_id);
+    // A pinned link also works without the run_id that it asks for last: see common/client_ids.h.
+    const bool is_info =
+        link.kind() == link::LinkKind::kPinned && link.greeting_replies_left() == 1;
+    if (is_info && reply.starts_with('-')) return {};
+    return judge_greeting_reply(link.flavor(), reply, "");
   }
   return shared_.quorum_driver.pools().judge_greeting(relay_.backends.plan_of(link.backend()), link,
                                                       reply);

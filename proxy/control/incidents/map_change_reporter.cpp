@@ -130,9 +130,11 @@ void MapChangeReporter::tell_backend(const cluster::ClusterMap& map, const clust
   const cluster::Pool& pool = map.pools.at(backend.pool);
   const std::string& address = backend.spec.address;
   if (!before.run_id.empty() && !backend.run_id.empty() && before.run_id != backend.run_id) {
+    // The map does not say whether the new process has come with the move of the name, or later.
+    const bool has_moved = !backend.resolution.former_ip.empty();
     batch.lines.push_back(
         {EventLevel::kInfo,
-         "backend has restarted",
+         has_moved ? "backend is another process" : "backend has restarted",
          {{"pool", pool.spec.name}, {"backend", address}, {"run_id", backend.run_id}}});
   }
   if (backend.evidence != before.evidence) {

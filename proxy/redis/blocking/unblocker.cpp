@@ -4,6 +4,7 @@
 
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"
+#include "proxy/redis/common/client_ids.h"
 #include "proxy/redis/common/command.h"
 
 namespace quorate::redis {
@@ -44,11 +45,9 @@ void Unblocker::unblock(Session& session, bool with_error) {
   }
   // A polling step is answered soon, and the command ends then.
   if (!pin->pendings().back().is_blocking) return;
-  link::Link* link = relay_.links.for_question(relay_.backends[pin->backend()]);
-  // Without a second link or the pinned link's client ID, only closing the link ends the command.
-  // The client then gets an "outcome unknown" error.
-  if (link == nullptr || pin->redis.client_id == 0) return relay_.lent.lose_pin(session);
-  ask_to_unblock(session, *link, with_error);
+  // Otherwise only closing the link ends the command. The client then gets an "outcome unknown"
+  // error.
+  if (!ask_to_unblock(session, with_error)) relay_.lent.lose_pin(session);
 }
 
 void Unblocker::unblock_for_shutdown(Session& session) {
@@ -77,9 +76,7 @@ void Unblocker::stop_waiting(Session& session) {
   const bool is_open =
       pin->state() == link::LinkState::kReady || pin->state() == link::LinkState::kRetiring;
   if (!is_open) return;  // the end of the handshake calls this function again
-  link::Link* link = relay_.links.for_question(relay_.backends[pin->backend()]);
-  if (link == nullptr || pin->redis.client_id == 0) return relay_.clients.kill(session);
-  ask_to_unblock(session, *link, true);
+  if (!ask_to_unblock(session, true)) relay_.clients.kill(session);
 }
 
 bool Unblocker::replace_reply(Session& session, const link::Pending& pending,
@@ -90,23 +87,28 @@ bool Unblocker::replace_reply(Session& session, const link::Pending& pending,
   return true;
 }
 
-void Unblocker::ask_to_unblock(Session& session, link::Link& link, bool with_error) {
+bool Unblocker::ask_to_unblock(Session& session, bool with_error) {
   link::Link& pin = *session.pin;
+  link::Link* link = relay_.links.for_question(relay_.backends.of(pin));
+  const IdCheck check = link != nullptr ? check_id(pin, *link) : IdCheck::kUnknown;
+  if (check != IdCheck::kValid && check != IdCheck::kNeedsRunId) return false;
   // A late CLIENT UNBLOCK must not hit the link's next user.
   if (!session.holds_pin && session.tracking == nullptr) pin.retire();
   const std::string question = wire::encode_command(
       {"CLIENT", "UNBLOCK", std::to_string(pin.redis.client_id), with_error ? "ERROR" : "TIMEOUT"});
-  ask(session, link, question, slot_of_waiting(session), with_error ? 1 : 0);
+  ask(session, *link, check == IdCheck::kValid ? std::string_view(question) : kAskForRunId,
+      slot_of_waiting(session), with_error ? 1 : 0);
+  return true;
 }
 
-void Unblocker::on_answer(Session* session, link::Link&, const link::Pending& question,
+void Unblocker::on_answer(Session* session, link::Link& link, const link::Pending& question,
                           std::string_view answer) {
+  // CLIENT UNBLOCK has its own link, so it can overtake the blocking command.
+  const bool was_early = answer == ":0\r\n" || learn_run_id(link, answer);
   if (session == nullptr) return;
   const bool is_blocked =
       session->wait == Wait::kBlocked && session->slots.is_open(question.detail);
   if (!is_blocked || answer == ":1\r\n") return;
-  // CLIENT UNBLOCK has its own link, so it can overtake the blocking command.
-  const bool was_early = answer == ":0\r\n";
   if (session->has_left) {
     was_early ? stop_waiting(*session) : relay_.clients.kill(*session);
   } else if (was_early) {

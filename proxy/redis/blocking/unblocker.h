@@ -28,7 +28,8 @@ class Unblocker final : public QuestionReceiver {
   bool replace_reply(Session& session, const link::Pending& pending, std::string_view reply);
 
  private:
-  void ask_to_unblock(Session& session, link::Link& link, bool with_error);
+  /// Returns false if no link can name the pinned link: see common/client_ids.h.
+  bool ask_to_unblock(Session& session, bool with_error);
   void on_answer(Session* session, link::Link& link, const link::Pending& question,
                  std::string_view answer) override;
   void on_no_answer(Session& session, link::Backend& backend,

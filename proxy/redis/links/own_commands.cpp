@@ -2,14 +2,6 @@
 
 namespace quorate::redis {
 
-namespace {
-
-bool is_blocked(link::Link& link) {
-  return !link.pendings().empty() && link.pendings().back().is_blocking;
-}
-
-}  // namespace
-
 bool OwnCommands::send(link::Link& link, std::string_view request) {
   if (link.is_feed()) {
     feeds_.send_quietly(relay_.backends.of(link), request);
@@ -17,7 +9,7 @@ bool OwnCommands::send(link::Link& link, std::string_view request) {
   }
   if (link.is_lent()) {
     const Session* owner = relay_.clients.find_live(link.owner);
-    if (owner == nullptr || owner->uploads_to(link) || is_blocked(link)) return false;
+    if (owner == nullptr || owner->uploads_to(link) || link.is_blocked()) return false;
     if (owner->pin == &link && owner->transaction != nullptr && owner->transaction->begun)
       return false;
   }
@@ -36,12 +28,7 @@ bool OwnCommands::send(link::Link& link, std::string_view request) {
 
 bool OwnCommands::move_blocked(link::Link& link, bool is_suspect) {
   Session* owner = link.is_lent() ? relay_.clients.find_live(link.owner) : nullptr;
-  if (owner == nullptr || owner->pin != &link || owner->holds_pin || !is_blocked(link) ||
-      link.pendings().size() > 1 || !link.sync.in_flight.empty()) {
-    return false;
-  }
-  interrupter_.move(*owner, is_suspect);
-  return true;
+  return owner != nullptr && owner->pin == &link && interrupter_.move(*owner, is_suspect);
 }
 
 }  // namespace quorate::redis

@@ -8,6 +8,7 @@
 #include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/blocking/blocking_timeouts.h"
+#include "proxy/redis/common/client_ids.h"
 #include "proxy/redis/migration/rerouter.h"
 
 namespace quorate::redis {
@@ -18,8 +19,32 @@ constexpr uint32_t kMoveAttempts = 10;
 constexpr base::Duration kBetweenAttempts = std::chrono::milliseconds(100);
 /// A link is dead if the error of an unblocked command takes longer.
 constexpr base::Duration kWaitForError = std::chrono::seconds(1);
+constexpr base::Duration kBetweenMoves = std::chrono::seconds(1);
+/// A blocked link and its server keep the PINGs behind the command.
+constexpr size_t kMaxPingBytes = 4 * limits::kKiB;
 
 uint32_t number_of_link(const link::Link& link) { return static_cast<uint32_t>(link.opening()); }
+
+/// Returns true if a client waits for none of the requests before the blocked one.
+bool has_only_blocked_command(const link::Link& pin) {
+  for (uint32_t i = 0; i + 1 < pin.pendings().size(); ++i) {
+    if (pin.pendings()[i].kind != link::PendingKind::kDiscard) return false;
+  }
+  return pin.is_blocked();
+}
+
+/// Returns the bytes of the blocked command, or "" if the link has not kept them.
+std::string blocked_command_of(const link::Link& pin) {
+  const uint32_t count = pin.pendings().size();
+  const link::Pending& blocked = pin.pendings()[count - 1];
+  uint32_t marker = 0;
+  const uint64_t begin =
+      pin.sync.skip(count > 1 ? pin.pendings()[count - 2].end : pin.front_begin(), marker);
+  if (blocked.is_upload || begin < pin.requests().kept() || begin >= blocked.end) return {};
+  std::string bytes(static_cast<size_t>(blocked.end - begin), '\0');
+  pin.requests().copy_out(begin, bytes.size(), bytes.data());
+  return bytes;
+}
 
 }  // namespace
 
@@ -27,21 +52,24 @@ void Interrupter::interrupt(Session& session) {
   if (Interruption* interruption = add(*session.pin)) attempt(*interruption);
 }
 
-void Interrupter::move(Session& session, bool is_suspect) {
+bool Interrupter::move(Session& session, bool is_suspect) {
   link::Link& pin = *session.pin;
+  if (pin.state() != link::LinkState::kReady || !has_only_blocked_command(pin)) return false;
   Interruption* interruption = add(pin);
-  if (interruption == nullptr) return;
-  pin.retire();  // a late CLIENT UNBLOCK must not hit the link's next user
+  if (interruption == nullptr) return false;
+  if (std::exchange(session.holds_pin, false)) relay_.dialects.of(session).on_pin_lost(session);
+  pin.retire();
   interruption->is_move = true;
   // A module's command may ignore CLIENT UNBLOCK.
   interruption->is_suspect = is_suspect && wire::find_command(interruption->words[0]) != nullptr;
   attempt(*interruption);
+  return true;
 }
 
 Interrupter::Interruption* Interrupter::add(link::Link& pin) {
-  std::string room;
+  const std::string bytes = blocked_command_of(pin);
   wire::Request framed;
-  if (!frame_again(pin.front_request(relay_.chunks, room), framed)) return nullptr;
+  if (!frame_again(bytes, framed)) return nullptr;
   pin.redis.is_interrupted = true;
   Interruption& interruption = by_link_[number_of_link(pin)];
   interruption = {.pin = &pin, .words = {framed.arguments.begin(), framed.arguments.end()}};
@@ -60,15 +88,32 @@ Interrupter::Interruption* Interrupter::add(link::Link& pin) {
 void Interrupter::attempt(Interruption& interruption) {
   ++interruption.attempts;
   interruption.due = base::kNever;
+  link::Link* link = relay_.links.for_question(relay_.backends.of(*interruption.pin));
+  link != nullptr ? begin_on(*link, interruption) : try_later(interruption, kBetweenAttempts);
+}
+
+void Interrupter::begin_on(link::Link& link, Interruption& interruption) {
+  const link::Link& pin = *interruption.pin;
+  switch (check_id(pin, link)) {
+    case IdCheck::kValid: break;
+    case IdCheck::kNeedsRunId: return ask(link, pin, kAskForRunId);
+    case IdCheck::kOtherProcess: interruption.state = State::kNotBlocked; [[fallthrough]];
+    case IdCheck::kUnknown: return end_attempts(interruption);
+  }
   interruption.open_questions = 0;
   const std::vector<std::string>& words = interruption.words;
   for (const size_t id : interruption.ids) {
-    if (words[id] == "$" &&
-        ask(*interruption.pin, {"XINFO", "STREAM", words[id - interruption.ids.size()]}, id)) {
-      ++interruption.open_questions;
-    }
+    if (words[id] != "$") continue;
+    const std::string& key = words[id - interruption.ids.size()];
+    ask(link, pin, wire::encode_command({"XINFO", "STREAM", key}), id);
+    ++interruption.open_questions;
   }
-  if (interruption.open_questions == 0) ask_to_unblock(interruption);
+  if (interruption.open_questions == 0) ask_to_unblock(link, pin);
+}
+
+void Interrupter::end_attempts(Interruption& interruption) {
+  interruption.attempts = kMoveAttempts;
+  try_later(interruption, kBetweenAttempts);
 }
 
 void Interrupter::try_later(Interruption& interruption, base::Duration delay) {
@@ -84,56 +129,53 @@ bool Interrupter::take_back(Session& session) {
     session.blocked->unblock = Unblock::kAgain;
     relay_.clients.schedule(session);
   }
-  link::Link* pin = session.pin;
-  if (pin == nullptr || pin->state() != link::LinkState::kReady || pin->pendings().size() != 1 ||
-      !pin->pendings().back().is_blocking || !pin->sync.in_flight.empty()) {
-    return has_steps;
-  }
-  if (std::exchange(session.holds_pin, false)) relay_.dialects.of(session).on_pin_lost(session);
-  move(session, false);
-  return true;
+  return (session.pin != nullptr && move(session, false)) || has_steps;
 }
 
-bool Interrupter::ask(const link::Link& pin, const std::vector<std::string_view>& words,
+void Interrupter::ask(link::Link& link, const link::Link& pin, std::string_view request,
                       size_t word) {
-  link::Link* link = relay_.links.for_question(relay_.backends.of(pin));
-  if (link == nullptr) return false;
-  if (word != 0) relay_.requests.select_database(*link, link::database_of(pin.redis.database));
-  std::string bytes;
-  wire::append_command(bytes, words);
-  const auto checked = relay::SyncScope::if_shared_by_users(relay_.sync_markers, *link);
-  relay_.requests.send(*link, bytes, *this,
+  if (word != 0) relay_.requests.select_database(link, link::database_of(pin.redis.database));
+  const auto checked = relay::SyncScope::if_shared_by_users(relay_.sync_markers, link);
+  relay_.requests.send(link, request, *this,
                        {.slot = number_of_link(pin),
-                        .detail = link->redis.database,
+                        .detail = link.redis.database,
                         .arrival = relay_.turn.now(),
                         .opcode = static_cast<uint16_t>(word)});
-  return true;
 }
 
-void Interrupter::ask_to_unblock(Interruption& interruption) {
-  const link::Link& pin = *interruption.pin;
-  // If the server cannot be asked, the runner kills the connection.
-  if (pin.partly_delivered() || pin.is_gated || pin.redis.client_id == 0) return;
-  if (!ask(pin, {"CLIENT", "UNBLOCK", std::to_string(pin.redis.client_id), "ERROR"}, 0))
-    try_later(interruption, kBetweenAttempts);
+void Interrupter::ask_to_unblock(link::Link& link, const link::Link& pin) {
+  if (pin.partly_delivered() || pin.is_gated) return;  // the command has its reply
+  ask(link, pin,
+      wire::encode_command({"CLIENT", "UNBLOCK", std::to_string(pin.redis.client_id), "ERROR"}));
 }
 
-void Interrupter::on_reply(link::Link&, link::Pending& question, const link::ReplyPiece& piece) {
+/// The next question takes the same link, because a new one may reach another process.
+void Interrupter::on_reply(link::Link& link, link::Pending& question,
+                           const link::ReplyPiece& piece) {
   const auto found = by_link_.find(question.slot);
   if (found == by_link_.end() || !piece.first) return;  // the pinned link may be closed
   Interruption& interruption = found->second;
+  const link::Link& pin = *interruption.pin;
   question.kind = link::PendingKind::kDiscard;  // the ID is in the first piece
   if (question.opcode != 0) {
     const auto id = last_id_in(piece.view());
-    if (!id && interruption.is_move) return;  // the command stays, so that it misses no entry
+    // The command stays, so that it misses no entry.
+    if (!id && interruption.is_move) return end_attempts(interruption);
     interruption.words[question.opcode] = id.value_or("$");
-    if (--interruption.open_questions == 0) ask_to_unblock(interruption);
+    if (--interruption.open_questions == 0) ask_to_unblock(link, pin);
   } else if (piece.view() == ":1\r\n") {
     interruption.state = State::kWasBlocked;
     try_later(interruption, kWaitForError);
   } else if (piece.view() == ":0\r\n") {  // the question may have overtaken the blocking command
     interruption.state = State::kNotBlocked;
-    interruption.is_move ? try_later(interruption, kBetweenAttempts) : ask_to_unblock(interruption);
+    // A link to a former address closes after its last reply.
+    const bool hurries = !interruption.is_move || (pin.redis.is_at_former_address &&
+                                                   ++interruption.attempts < kMoveAttempts);
+    hurries ? ask_to_unblock(link, pin) : try_later(interruption, kBetweenAttempts);
+  } else if (learn_run_id(link, piece.view())) {
+    begin_on(link, interruption);
+  } else {
+    end_attempts(interruption);
   }
 }
 
@@ -164,11 +206,17 @@ void Interrupter::go_on(Interruption& interruption) {
     if (!dispatch_again(interruption)) relay_.closer.give_up(pin);
   } else if (interruption.attempts < kMoveAttempts) {
     attempt(interruption);
-  } else if (interruption.is_suspect && interruption.state == State::kNotBlocked) {
+  } else if (interruption.state == State::kStays) {
+    pin.become_ready();
+  } else if (pin.redis.is_at_former_address ||
+             (interruption.is_suspect && interruption.state == State::kNotBlocked)) {
     relay_.closer.give_up(pin);
   } else {
     // A NAT may answer this with a reset. The link closes before a server's reply is read.
-    relay_.requests.append(pin, wire::encode_command({wire::own_spelling("PING")}));
+    if (pin.requests().end() - pin.pendings().back().end < kMaxPingBytes)
+      relay_.requests.append(pin, wire::encode_command({wire::own_spelling("PING")}));
+    interruption.state = State::kStays;
+    try_later(interruption, kBetweenMoves);
   }
 }
 
@@ -181,7 +229,7 @@ bool Interrupter::dispatch_again(Interruption& interruption) {
   link::Link& link = *interruption.pin;
   const link::Pending blocked = link.pendings().front();
   Session* session = relay_.clients.find_live(link.owner);
-  if (session == nullptr) return false;
+  if (session == nullptr || !blocked.is_blocking) return false;
   // Unblocker has its own plans for a client that has left, and in a shutdown.
   if (blocked.kind == link::PendingKind::kDiscard || blocked.shape == relay::kRepeat) return false;
   const std::vector<std::string> words = std::move(interruption.words);

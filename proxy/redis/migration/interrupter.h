@@ -7,8 +7,8 @@
 // each such stream is read first, and replaces "$". If the command is still blocked after that, it
 // has missed no entry up to this ID.
 //
-// A blocked link takes no other command. So this is also the way to test it, or to change its
-// login.
+// A blocked link takes no other command. So this is also the way to test it, to change its login,
+// or to follow a DNS name.
 #pragma once
 
 #include <cstdint>
@@ -27,10 +27,11 @@ class Interrupter final : public Receiver {
 
   /// See Dialect::interrupt(). REQUIRES: the pinned link is retiring.
   void interrupt(Session& session);
-  /// Moves the session's blocked command to another link, if the server allows that. With
-  /// `is_suspect`, the link counts as dead if the server has no such command.
-  /// REQUIRES: that command is the link's only request, and the session has no WATCH.
-  void move(Session& session, bool is_suspect);
+  /// Returns false unless the pinned link is ready, and its client waits only for a blocked
+  /// command. Moves that command to another link; a WATCH counts as lost. If the server does not
+  /// allow that, the link is ready again after some seconds. With `is_suspect`, the link counts as
+  /// dead if the server has no such command. REQUIRES: the session has a pinned link.
+  bool move(Session& session, bool is_suspect);
   /// See Dialect::take_back().
   bool take_back(Session& session);
   /// Returns true if the error is the result of interrupt(), and the link's request is finished.
@@ -42,8 +43,8 @@ class Interrupter final : public Receiver {
   void on_time() override;
 
  private:
-  /// The server's last answer to CLIENT UNBLOCK.
-  enum class State : uint8_t { kUnknown, kWasBlocked, kNotBlocked };
+  /// The server's last answer to CLIENT UNBLOCK. kStays follows the last attempt.
+  enum class State : uint8_t { kUnknown, kWasBlocked, kNotBlocked, kStays };
   struct Interruption {
     link::Link* pin = nullptr;
     std::vector<std::string> words;  ///< the blocked command
@@ -61,6 +62,9 @@ class Interrupter final : public Receiver {
   /// Returns nullptr if the link does not have the bytes of its command.
   Interruption* add(link::Link& pin);
   void attempt(Interruption& interruption);
+  /// Sends the first question that `link` needs.
+  void begin_on(link::Link& link, Interruption& interruption);
+  void end_attempts(Interruption& interruption);
   /// Calls go_on() after `delay`, but only for move().
   void try_later(Interruption& interruption, base::Duration delay);
   void go_on(Interruption& interruption);
@@ -68,8 +72,8 @@ class Interrupter final : public Receiver {
   bool dispatch_again(Interruption& interruption);
 
   /// Sends a question about `pin`. `word` is the place of the "$" that it is for, or 0.
-  bool ask(const link::Link& pin, const std::vector<std::string_view>& words, size_t word);
-  void ask_to_unblock(Interruption& interruption);
+  void ask(link::Link& link, const link::Link& pin, std::string_view request, size_t word = 0);
+  void ask_to_unblock(link::Link& link, const link::Link& pin);
 
   Core& relay_;
   std::map<uint32_t, Interruption> by_link_;  // by the lower half of Link::opening()

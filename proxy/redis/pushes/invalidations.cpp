@@ -6,6 +6,7 @@
 #include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/common/client_ids.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/hidden_keys.h"
 #include "proxy/redis/common/tracking_link.h"
@@ -142,6 +143,14 @@ Invalidations::Step Invalidations::prepare(Session& session, Source& source) {
   if (!in_resp3 && source.resp3_id == 0) {
     ask(session, *source.resp3.link, wire::encode_command({"CLIENT", "ID"}), kClientId);
     source.resp3.is_asked = true;
+  } else if (!in_resp3 && connection.link->state() < link::LinkState::kReady) {
+    ask(session, *connection.link, wire::encode_command({wire::own_spelling("PING")}), kHandshake);
+    connection.is_asked = true;
+  } else if (!in_resp3 &&
+             check_id(*source.resp3.link, *connection.link) == IdCheck::kOtherProcess) {
+    refusal_ = "ERR several processes answer at backend " +
+               relay_.backends[source.backend].label() + ", so CLIENT TRACKING needs RESP3";
+    return Step::kRefused;
   } else {
     ask_to_track(session, source, connection);
   }
@@ -211,9 +220,12 @@ void Invalidations::finish_question(Session& session, const Backend& backend,
   if (session.tracking == nullptr) return;
   Tracking& tracking = *session.tracking;
   Source& source = source_of(session, backend);
-  Connection& connection = question.detail == kTrackResp2 ? source.resp2 : source.resp3;
+  const bool is_resp2 = question.detail == kTrackResp2 || question.detail == kHandshake;
+  Connection& connection = is_resp2 ? source.resp2 : source.resp3;
   connection.is_asked = false;
-  if (answer.starts_with('+')) {
+  if (question.detail == kHandshake) {
+    // The link knows its run_id now, which prepare() compares.
+  } else if (answer.starts_with('+')) {
     on_tracked(session, source, connection);
   } else if (answer.starts_with(':')) {
     source.resp3_id = base::parse_integer<uint64_t>(text_of_line(answer)).value_or(0);

@@ -83,7 +83,7 @@ class Invalidations final : public QuestionReceiver {
   using Source = Tracking::Source;
   using Connection = Tracking::Connection;
   /// The kind of a setup request, stored in Pending::detail.
-  enum Question : uint32_t { kTrackResp2, kTrackResp3, kClientId };
+  enum Question : uint32_t { kTrackResp2, kTrackResp3, kClientId, kHandshake };
   enum class Step : uint8_t { kReady, kAsked, kCrowded, kUnavailable, kRefused };
 
   void on_answer(Session* session, link::Link& link, const link::Pending& question,

@@ -60,7 +60,9 @@ void LentLinks::release_if_idle(Session& session, Link& lent) {
   if (session.uploads_to(lent)) return;
   if (&lent == session.pin && session.holds_pin) return;
   Backend& backend = backends_.of(lent);
-  if (backend.removed() || lent.state() == LinkState::kRetiring || is_for_dump(lent)) {
+  // A late CLIENT UNBLOCK must not hit the next user of an interrupted link.
+  if (backend.removed() || lent.state() == LinkState::kRetiring || lent.redis.is_interrupted ||
+      is_for_dump(lent)) {
     return closer_.give_up(lent);
   }
   if (session.tracking != nullptr && session.tracking->find(lent) != nullptr) {

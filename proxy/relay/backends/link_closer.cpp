@@ -221,7 +221,8 @@ void LinkCloser::end_requests(Link& link, LinkLoss loss, bool may_retry,
   cancel_partial_reply(link);
 
   const bool is_of_replica = link.redis.follows_redirects && backends_.is_replica(backend);
-  const bool moves = backends_.is_outdated(link) ||
+  const bool was_misdirected = link.redis.is_at_former_address && link.state() < LinkState::kReady;
+  const bool moves = backends_.is_outdated(link) || was_misdirected ||
                      (primaries_.is_in_shard(backend) && (may_retry || waits_for_primary(backend)));
   const OldestTurn oldest_turn = oldest_turn_of(link, loss);
   uint64_t begin = link.front_begin();

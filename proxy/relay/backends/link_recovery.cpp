@@ -109,11 +109,20 @@ void LinkRecovery::leave_former_primary(Backend& former, Link& link) {
 void LinkRecovery::leave_address(Backend& backend) {
   std::vector<Link*> links = backend.links();
   std::erase_if(links, [](const Link* link) { return link->state() == LinkState::kClosed; });
+  // This comes first, because only a main link at the former address can unblock a command.
+  std::erase_if(links, [this](Link* link) {
+    Session* owner = link->is_blocked() ? clients_.find_live(link->owner) : nullptr;
+    if (owner == nullptr) return false;
+    link->redis.is_at_former_address = true;
+    if (link->state() != LinkState::kReady) return false;
+    dialects_.of(*owner).take_back(*owner);
+    return link->state() == LinkState::kRetiring;
+  });
   for (Link* link : links) {
-    const bool blocks = !link->pendings().empty() && link->pendings().back().is_blocking;
     if (link->is_feed() && link->state() == LinkState::kReady) {
-      closer_.drop(*link, LinkLoss::kClosed);  // the subscribers are closed
-    } else if (!blocks && (link->is_lent() || link->kind() == link::LinkKind::kMain)) {
+      // Another worker or proxy may have published at the new address already.
+      closer_.drop(*link, LinkLoss::kClosed);
+    } else if (!link->is_blocked() && (link->is_lent() || link->kind() == link::LinkKind::kMain)) {
       leave_former_primary(backend, *link);
     } else {
       closer_.give_up(*link);
@@ -132,8 +141,7 @@ void LinkRecovery::close_waiting_links(Backend& backend, base::Instant unless_he
     const bool listens =
         link.kind() == link::LinkKind::kTracking ||
         (owner != nullptr && (owner->tracking != nullptr || owner->monitor != nullptr));
-    const bool waits = !link.pendings().empty() && link.pendings().back().is_blocking;
-    if (waits || listens || (link.is_feed() && link.state() != LinkState::kClosed)) {
+    if (link.is_blocked() || listens || (link.is_feed() && link.state() != LinkState::kClosed)) {
       links.push_back(&link);
     }
   });

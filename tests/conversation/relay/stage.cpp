@@ -283,6 +283,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.limits.near_cache_max_staleness = duration_of(value);
   else if (name == "sync_markers")
     shows_sync_markers_ = value == "shown";
+  else if (name == "run_ids")
+    hides_run_ids_ = value == "asked";
   else if (name == "migration")
     set_migration(value);
   else if (name == "fence")
@@ -679,10 +681,9 @@ void Stage::answer_greetings() {
     }
     if (asks_item) socket.to_relay += "END\r\n";
     if (asks_threshold) wire::append_command(socket.to_relay, {"lua-time-limit", busy_threshold_});
-    if (asks_run_id) {
-      const std::string run_id = letter + std::string(restarts_[letter], '\'');
-      wire::append_bulk(socket.to_relay, "# Server\r\nrun_id:" + run_id + "\r\n");
-    }
+    const std::string run_id = letter + std::string(restarts_[letter], '\'');
+    if (asks_run_id) wire::append_bulk(socket.to_relay, "# Server\r\nrun_id:" + run_id + "\r\n");
+    if (!asks_run_id && !hides_run_ids_) socket.link->redis.run_id = run_id;
   });
 }
 

@@ -49,7 +49,7 @@
 // E^ is the feed for acks, A3! is the tracking link, A? the urgent link, A3% checks the keys of
 // pops, and A' is replaced but still in use. The stage answers handshakes (CLIENT ID counts from
 // 100) unless the backend "is silent". The stage also answers and hides sync markers, unless the
-// pool has sync_markers=shown.
+// pool has sync_markers=shown. A main link knows its run_id without INFO, unless run_ids=asked.
 #pragma once
 
 #include <map>
@@ -132,6 +132,7 @@ class Stage {
   std::map<char, std::string> migration_fences_;
   std::vector<simulation::Dial> waiting_;
   bool together_ = false;
+  bool hides_run_ids_ = false;
   bool shows_sync_markers_ = false;
   std::vector<std::string> said_;
 };

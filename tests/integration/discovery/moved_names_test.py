@@ -4,12 +4,14 @@ import itertools
 import json
 import os
 import tempfile
+import time
 
-from harness import HOST, Server, free_port, main, slow, wait_until
+from harness import HOST, TIME_FACTOR, Server, free_port, main, slow, wait_until
 from harness.certificates import Authority
 from harness.resp import Error, Resp
 from harness.shards import ShardsTest
 from harness.tcp import TcpRelay, TcpServer
+from harness.threads import Threads
 from harness.upgrades import upgrade
 from memcached.memcached_text import Text
 
@@ -105,6 +107,10 @@ class MovedNames(ShardsTest):
         log = self.write("lookups", "")
         wait_until(lambda: os.path.getsize(log) > 5 * len(NAME + "\n"), "the lookups")
 
+    def wait_for_blocked(self, server, count):
+        with Resp(server.address) as direct:
+            wait_until(lambda: b"blocked_clients:%d" % count in direct.ask("INFO", "clients"), "the blocked clients")
+
     def has_clients(self, server):
         with Resp(server.address) as direct:
             return len(direct.ask("CLIENT", "LIST").splitlines()) > 1
@@ -124,21 +130,43 @@ class MovedNames(ShardsTest):
         old, _ = self.redis_at(self.old), self.redis_at(self.new)
         proxy = self.quorate({"p": self.pool})
         self.wait_for([proxy], self.old)
-        watcher, subscriber, popper, tracker = (self.client(proxy) for _ in range(4))
+        watcher, subscriber, popper, reader, tracker = (self.client(proxy) for _ in range(5))
         watcher.ask("WATCH", "t")
         subscriber.ask("SUBSCRIBE", "news")
         tracker.ask_all([["HELLO", 3], ["CLIENT", "TRACKING", "on"], ["GET", "where"]])
         self.client(proxy).ask("SET", "large", "v" * 100_000)
         popper.send("BLPOP", "jobs", 0)
-        with Resp(old.address) as direct:
-            wait_until(lambda: b"blocked_clients:1" in direct.ask("INFO", "clients"), "the pop")
+        reader.send("XREAD", "BLOCK", 0, "STREAMS", "s", "$")
+        self.wait_for_blocked(old, 2)
 
         self.answer([self.new])
         self.wait_for([proxy], self.new)
         self.assertEqual(self.moves(proxy), [self.move(self.old, self.new)])
         self.assertIsNone(watcher.ask_all([["MULTI"], ["SET", "t", 1], ["EXEC"]])[-1])
-        self.assertTrue(subscriber.at_end() and popper.at_end())
+        self.assertTrue(subscriber.at_end())  # it may have missed a message at the new server
+        self.client(proxy).ask_all([["LPUSH", "jobs", "x"], ["XADD", "s", "1-1", "f", "v"]])
+        self.assertEqual([popper.read(), reader.read()], [[b"jobs", b"x"], [[b"s", [[b"1-1", [b"f", b"v"]]]]]])
         wait_until(lambda: not self.has_clients(old), "the last connection to leave")
+
+    def test_each_job_is_popped_once_while_the_name_moves_between_two_addresses_of_a_server(self):
+        self.redis_at(self.old, "--bind", self.old, self.new)
+        proxy = self.quorate({"p": self.pool})
+        producer, jobs = self.client(proxy), []
+
+        def consume(client):
+            while (job := client.ask("BRPOP", "jobs", 0)[1]) != b"end":
+                jobs.append(int(job))
+
+        numbers = itertools.count()
+        with Threads(consume, [self.client(proxy) for _ in range(4)]):
+            for count, ip in enumerate([self.new, self.old] * 2, 1):
+                self.answer([ip])
+                deadline = time.monotonic() + 20 * TIME_FACTOR
+                while len(self.moves(proxy)) < count:  # without pauses, so that pops are in every state
+                    self.assertLess(time.monotonic(), deadline, "no move")
+                    producer.ask_all([("LPUSH", "jobs", next(numbers)) for _ in range(3)])
+            producer.ask("LPUSH", "jobs", *["end"] * 4)
+        self.assertEqual(sorted(jobs), list(range(next(numbers))))
 
     def test_a_listed_address_stays_until_it_fails_also_in_an_upgrade_and_without_dns(self):
         _, used, _ = self.redis_at(self.old), self.redis_at(self.new), self.redis_at(self.third)
@@ -226,6 +254,8 @@ class MovedNames(ShardsTest):
 
         self.answer([self.new], second.name)
         self.wait_for(proxies, self.new)
+        wait_until(lambda: leader.proxy.events("backend is another process"), "the log")
+        self.assertEqual(leader.proxy.events("backend has restarted"), [])
         self.answer([self.third], "e")
         later = [self.join(name, members, self.pool, role="observer").proxy for name in "de"]
         self.wait_for(later, self.new)

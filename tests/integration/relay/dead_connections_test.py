@@ -98,6 +98,28 @@ class DeadConnections(Test):
         self.assertEqual(subscriber.read(), [b"message", b"news", b"x"])
         self.assertEqual(watcher.ask_all([("MULTI",), ("SET", "k", 1), ("EXEC",)])[-1], [b"OK"])
 
+    def test_a_strangers_pop_stays_although_it_has_the_id_of_a_pop_at_the_former_process(self):
+        self.behind_nat()
+        worker = self.client()
+        worker.send("BRPOP", "jobs", 0)
+        (ours,) = wait_until(self.blocked_ids, "the pop")
+        other = self.redis()
+        while (stranger := self.enterContext(Resp(other.address))).ask("CLIENT", "ID") < int(ours[3:]):
+            stranger.close()
+        stranger.send("BRPOP", "theirs", 0)
+        self.nat.target = other.address
+        # The pop stays at its process, and the shared links go to the other one.
+        for line in self.direct.ask("CLIENT", "LIST").splitlines():
+            if line.split()[0] != ours:
+                self.direct.ask("CLIENT", "KILL", "ID", line.split()[0][3:], "SKIPME", "yes")
+        wait_until(lambda: b" qbuf=0 " not in self.direct.ask("CLIENT", "LIST", "ID", ours[3:]), "the test's PING")
+        self.direct.ask("LPUSH", "jobs", "x")
+        self.assertEqual(worker.read(), [b"jobs", b"x"])
+        with Resp(other.address) as direct:
+            self.assertNotIn(b"client|unblock", direct.ask("INFO", "commandstats"))
+            direct.ask("LPUSH", "theirs", "y")
+        self.assertEqual(stranger.read(), [b"theirs", b"y"])
+
 
 if __name__ == "__main__":
     main()
