@@ -108,10 +108,10 @@ class DeadConnections(Test):
             stranger.close()
         stranger.send("BRPOP", "theirs", 0)
         self.nat.target = other.address
-        # The pop stays at its process, and the shared links go to the other one.
-        for line in self.direct.ask("CLIENT", "LIST").splitlines():
-            if line.split()[0] != ours:
-                self.direct.ask("CLIENT", "KILL", "ID", line.split()[0][3:], "SKIPME", "yes")
+        # The pop stays at its process, and all other links go to the other one at once.
+        ids = {line.split()[0] for line in self.direct.ask("CLIENT", "LIST").splitlines()} - {ours}
+        kills = [("CLIENT", "KILL", "ID", one[3:], "SKIPME", "yes") for one in ids]
+        self.direct.ask_all([("MULTI",), *kills, ("EXEC",)])
         wait_until(lambda: b" qbuf=0 " not in self.direct.ask("CLIENT", "LIST", "ID", ours[3:]), "the test's PING")
         self.direct.ask("LPUSH", "jobs", "x")
         self.assertEqual(worker.read(), [b"jobs", b"x"])
