@@ -21,7 +21,6 @@ namespace quorate::member {
 namespace {
 
 constexpr std::chrono::seconds kWritePause{1};
-constexpr std::string_view kFileName = "last-map";
 
 std::string head_of(std::string_view bytes) {
   return fmt::format("quorate last map 1 {:08x}\n", raft::crc32c(bytes));
@@ -60,7 +59,7 @@ base::Result<cluster::ClusterMap, std::string> parse_last_map(std::string_view f
 }
 
 LastMap::LastMap(uv_loop_t* loop, const std::string& folder)
-    : loop_(loop), file_(folder + "/" + std::string(kFileName)), timer_(loop) {
+    : loop_(loop), file_(folder + "/" + std::string(kLastMapFile)), timer_(loop) {
   ::mkdir(folder.c_str(), 0700);  // for an observer; the first write reports a failure
 }
 

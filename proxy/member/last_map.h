@@ -20,6 +20,8 @@
 
 namespace quorate::member {
 
+inline constexpr std::string_view kLastMapFile = "last-map";
+
 class LastMap {
  public:
   /// Creates `folder` if it is missing. No other proxy may use the folder.

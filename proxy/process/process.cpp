@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <filesystem>
 #include <functional>
 #include <map>
 #include <utility>
@@ -29,6 +30,7 @@
 #include "proxy/control/rollout/io/rollout_driver.h"
 #include "proxy/control/shards/io/own_writes_reporter.h"
 #include "proxy/exit_code.h"
+#include "proxy/member/last_map.h"
 #include "proxy/member/random.h"
 #include "proxy/process/config_watcher.h"
 #include "proxy/process/renewal/file_watcher.h"
@@ -182,7 +184,8 @@ int Process::run() {
   // The handlers come first: a signal may arrive as soon as a port or the ready file exists.
   if (loaded) signals_.start(&loop_);
   const bool is_takeover = takeover_.is_taking_over();
-  const bool started = loaded && read_state_files() && bind_ports() && start_membership();
+  const bool started = loaded && read_state_files() && check_databases() && check_db_zero() &&
+                       bind_ports() && start_membership();
   if (started) start_workers();
   if (started && is_takeover) {
     takeover_.begin();
@@ -452,17 +455,46 @@ bool Process::read_state_files() {
         {{"why", *why}, {"hint", "if `quorate diff` shows no difference, delete the file"}});
   }
   why = databases_file_.read(settings_.cluster.data_dir, "databases");
-  if (why) return cannot_start("cannot read the data_dir", {{"why", *why}});
+  return !why || cannot_start("cannot read the data_dir", {{"why", *why}});
+}
+
+bool Process::check_databases() {
   // An upgrade repeats the flags of the first start, which were no consent to this file.
   const bool is_upgrade = takeover_.is_taking_over();
   if (options_.allows_hidden_keys && !is_upgrade) return true;
-  why =
+  const auto why =
       control::changed_database(takeover_.databases().value_or(databases_file_.saved()), settings_);
   return !why || cannot_start("clients would not find their keys",
                               {{"why", *why},
                                {"hint", std::string("correct the file; quorate ") +
                                             (is_upgrade ? "reload" : "run") +
                                             " --allow-hidden-keys takes it anyway"}});
+}
+
+bool Process::check_db_zero() {
+  if (takeover_.databases() || !databases_file_.saved().empty()) return true;  // not from 0.3.0
+  const bool is_upgrade = takeover_.is_taking_over();
+  const std::filesystem::path data_dir = settings_.cluster.data_dir;
+  std::error_code ignored;
+  const bool may_refuse_restart = !options_.allows_hidden_keys && !data_dir.empty() &&
+                                  std::filesystem::exists(data_dir / member::kLastMapFile, ignored);
+  for (const auto& [pool, verdict] : control::check_db_zero(settings_)) {
+    // A refused upgrade costs nothing, because the old process goes on.
+    if (is_upgrade || (verdict.has_keys && may_refuse_restart)) {
+      return cannot_start("clients would not find their keys",
+                          {{"pool", pool},
+                           {"why", verdict.text},
+                           {"hint",
+                            "remove db = 0 from the file. If the pool's clients use only "
+                            "database 0, write it again after the upgrade, and reload"}});
+    }
+    if (!verdict.has_keys) continue;
+    common::log_warn("pool hides databases",
+                     {{"pool", pool},
+                      {"why", verdict.text},
+                      {"hint", "if the pool's clients need them, remove db = 0"}});
+  }
+  return true;
 }
 
 bool Process::bind_ports() {

@@ -91,6 +91,9 @@ class Process {
   bool load_configuration();
   bool inherit_sockets();
   bool read_state_files();
+  /// These two return false if clients would lose a database.
+  bool check_databases();
+  bool check_db_zero();
   bool owns_data_dir() {
     return !takeover_.is_taking_over() && membership_.handover().owns_data_dir();
   }

@@ -333,6 +333,10 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
     if (found.text.empty()) continue;
     err << options.file << ": warning: if pool " << pool << " is new, " << found.text << "\n";
   }
+  for (const auto& [pool, found] : control::check_db_zero(settings)) {
+    if (found.has_keys)
+      err << options.file << ": note: in pool " << pool << ", " << found.text << "\n";
+  }
   for (const config::PoolSettings& pool : settings.pools) {
     note_power_failure(pool, checks, options, err);
     if (!settings.cluster.grouped() || pool.discovery != config::Discovery::kNone ||

@@ -144,4 +144,35 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_h
   return verdict;
 }
 
+std::vector<KeySample> servers_with_db_zero(const config::Settings& settings,
+                                            const config::PoolSettings& pool) {
+  if (pool.is_quorum() || pool.discovery == config::Discovery::kCluster ||
+      std::ranges::none_of(pool.backends, [](const auto& one) { return one.db == 0U; }) ||
+      std::ranges::any_of(pool.backends, [](const auto& one) { return one.database() != 0; })) {
+    return {};
+  }
+  std::vector<KeySample> samples;
+  for (size_t i = 0; i < std::min(pool.backends.size(), kMaxSampledServers); ++i)
+    samples.push_back({pool.backends[i], foreign_databases_of(settings, pool.backends[i])});
+  return samples;
+}
+
+std::optional<DbZeroVerdict> judge_db_zero(const std::vector<KeySample>& samples) {
+  const std::string rule = "db = 0 lets clients use only database 0, unlike in release 0.3.0, and ";
+  std::optional<DbZeroVerdict> verdict;
+  for (const KeySample& sample : samples) {
+    for (const auto& [database, keys] : sample.databases) {
+      if (database == 0 || sample.foreign_databases.contains(database)) continue;
+      return DbZeroVerdict{fmt::format("{}{} has {} in database {}", rule, shown_address_of(sample),
+                                       base::counted(keys, "key"), database),
+                           true};
+    }
+    // The stream of a primary has SELECT, and so have the connections of a backend with a `db`.
+    if (sample.has_run_select && !sample.is_replica &&
+        sample.foreign_databases.upper_bound(0) == sample.foreign_databases.end())
+      verdict = {rule + "a client of " + shown_address_of(sample) + " has used SELECT"};
+  }
+  return verdict;
+}
+
 }  // namespace quorate::control

@@ -5,6 +5,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -14,7 +16,7 @@
 namespace quorate::control {
 
 struct KeySample {
-  config::BackendSettings server;
+  config::BackendSettings server{};
   std::set<uint32_t> foreign_databases{};  ///< those of other backends at the same address
   bool is_silent = false;                  ///< the server has not listed its keys
   bool refuses_login = false;
@@ -25,6 +27,9 @@ struct KeySample {
   size_t keys_of_own_database = 0;  ///< 0 for memcached
   /// Those of `keys` that the first server with keys in the same shard lacks.
   std::set<std::string> only_here{};
+  // Only for judge_db_zero().
+  std::map<uint32_t, uint64_t> databases{};  ///< those with keys, each with their number
+  bool has_run_select = false;
 };
 
 struct FirstStartVerdict {
@@ -43,5 +48,19 @@ std::vector<KeySample> servers_to_sample(const config::Settings& settings,
 /// the ring. Otherwise a Redis that refuses the login stops the pool too.
 FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_have_served,
                                     const std::vector<KeySample>& samples);
+
+/// In release 0.3.0, `db = 0` let clients select every database. Returns an empty sample for each
+/// server of a pool that has lost its other databases since then, or none.
+std::vector<KeySample> servers_with_db_zero(const config::Settings& settings,
+                                            const config::PoolSettings& pool);
+
+struct DbZeroVerdict {
+  std::string text;
+  bool has_keys = false;  ///< otherwise a server has only run SELECT, as for an empty queue
+};
+
+/// Returns nullopt if these servers show no use of another database. They do not show whether the
+/// pool's clients or another program have used it.
+std::optional<DbZeroVerdict> judge_db_zero(const std::vector<KeySample>& samples);
 
 }  // namespace quorate::control

@@ -31,7 +31,9 @@ const char* remedy_for(link::RefusalReason reason) {
       return "keep these keys under a prefix of their own, and list that in encrypt_except";
     case kLeases:
       return "list these keys in lease_except, or take their entry out of lease_prefixes";
-    case kDatabase: return "let all clients select the number of the pool's setting `database`";
+    case kDatabase:
+      return "let all clients select the number of the pool's setting `database`. With db = 0 in "
+             "the backends, its removal also serves the other databases";
     case kAdminCommand:
       return "if the client should administer the servers, grant that in `users`, or for memcached "
              "by operator_commands";

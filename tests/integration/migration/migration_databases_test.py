@@ -1,8 +1,11 @@
 """A backend's `db` is the pool's only database on that server. Without one, all are the pool's."""
 
+import os
+
 import harness
-from harness import slow
+from harness import slow, wait_until
 from harness.resp import Resp
+from harness.upgrades import try_upgrade, upgrade
 from migration.migrations import MigrationTest, keys_on
 
 
@@ -42,6 +45,56 @@ class Databases(MigrationTest):
         self.ok(a.cli("backend", "add", second.address, "--dry-run"))
         self.foreign_client(first)
         self.assertIn("Upgrade all proxies first", a.cli("backend", "add", second.address, "--yes").stderr)
+
+    @staticmethod
+    def wait_for_file(member, name):
+        path = os.path.join(member.data_dir, name)
+        return wait_until(lambda: os.path.exists(path) and path, name)
+
+    def member_of_0_3_0(self):
+        """That release has saved no `db`, and tells none in an upgrade."""
+        ((server,),) = self.nodes(1)
+        (a,) = self.found("a", {"backends": [{"address": server.address, "db": 0}]}, max_cluster_version=3)
+        self.wait_for_file(a, "last-map")
+        os.remove(self.wait_for_file(a, "databases"))
+        return a, server
+
+    def test_an_upgrade_from_0_3_0_stops_if_db_0_would_hide_a_database_and_the_advice_works(self):
+        a, server = self.member_of_0_3_0()
+        with Resp(server.address) as client:
+            client.ask("SELECT", 1)
+            self.assertRegex(try_upgrade(a.proxy).stderr, "has used SELECT.*remove db = 0")
+            client.ask("SET", "k", 1)
+            self.assertRegex(try_upgrade(a.proxy).stderr, "has 1 key in database 1.*remove db = 0")
+        a.end()
+        with self.assertRaisesRegex(AssertionError, "has 1 key in database 1.*remove db = 0"):
+            a.start()
+        with_db, a.pools["p"]["backends"] = a.pools["p"]["backends"], [server.address]
+        a.write_config()
+        a.start().proxy.wait_until_ready()
+        with Resp(a.proxy.address()) as client:
+            self.assertEqual(client.ask_all([("SELECT", 1), ("GET", "k")]), [b"OK", b"1"])
+        a.pools["p"]["backends"] = with_db
+        a.write_config()
+        self.ok(a.proxy.reload())
+        self.wait_for_file(a, "databases")
+        a.end()
+        self.assertEqual(a.start().proxy.events("pool hides databases"), [])
+
+    @slow
+    def test_an_upgrade_from_0_3_0_goes_on_if_only_database_0_is_in_use(self):
+        a, _ = self.member_of_0_3_0()
+        self.fill(a, 10)
+        upgrade(self, a.proxy)
+        self.assertEqual(self.missing(a, 10), [])
+
+    def test_a_proxy_without_a_data_dir_and_the_check_tell_which_database_db_0_hides(self):
+        server = self.redis()
+        self.foreign_client(server)
+        proxy = self.quorate({"p": {"backends": [{"address": server.address, "db": 0}]}})
+        self.assertRegex(proxy.log(), "pool hides databases.*100 keys in database 1")
+        done = harness.run(harness.QUORATE, "check", "--online", "--config", proxy.config)
+        self.assertRegex(done.stderr, "note: in pool p, db = 0 .*100 keys in database 1")
 
     def test_without_a_db_a_foreign_client_stops_the_plan_and_the_advice_works(self):
         (first,), (second,) = self.nodes(2)

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <future>
+#include <memory>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -13,6 +15,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/keys/listing.h"
+#include "proxy/control/inspection/io/inspect_backend.h"
 #include "proxy/control/inspection/server_facts.h"
 
 namespace quorate::control {
@@ -122,11 +125,11 @@ void compare_with_first(KeySample& sample, const config::BackendSettings& first)
 }
 
 /// Samples the servers of one node of the ring.
-std::vector<KeySample> sample_node(const std::vector<KeySample>& servers,
-                                   config::Protocol protocol) {
+std::vector<KeySample> sample_node(const config::PoolSettings& pool,
+                                   const std::vector<KeySample>& servers) {
   std::vector<KeySample> samples;
   for (KeySample sample : servers) {
-    protocol == config::Protocol::kRedis ? sample_redis(sample) : sample_memcached(sample);
+    pool.protocol == config::Protocol::kRedis ? sample_redis(sample) : sample_memcached(sample);
     const auto has_keys = [](const KeySample& one) { return one.keys_of_own_database != 0; };
     const auto first = std::ranges::find_if(samples, has_keys);
     if (first != samples.end() && has_keys(sample) && !sample.is_replica) {
@@ -137,19 +140,42 @@ std::vector<KeySample> sample_node(const std::vector<KeySample>& servers,
   return samples;
 }
 
+/// Works like sample_node(), but only for judge_db_zero().
+std::vector<KeySample> sample_databases(const config::PoolSettings& pool,
+                                        const std::vector<KeySample>& servers) {
+  std::vector<KeySample> samples = servers;
+  for (KeySample& sample : samples) {
+    if (pool.discovery == config::Discovery::kSentinel) {
+      const auto found =
+          discovered_backends(pool, inspect_seed(pool, sample.server.address).servers);
+      if (found.empty()) continue;
+      sample.server = found.front();
+    }
+    auto server = client::log_in(sample.server, config::Protocol::kRedis, kSampleReplyTimeout);
+    const wire::RespTree reply = server.ask({"INFO", "all"});
+    const redis::Info info(reply.text);
+    sample.databases = info.databases();
+    sample.is_replica = facts_in(info).is_replica;
+    sample.has_run_select = !info["cmdstat_select"].empty();
+  }
+  return samples;
+}
+
+using Sampler = decltype(&sample_node);
+
 /// The samples of one pool. Each node has a thread, which owns all that it uses.
 class PoolSampling {
  public:
-  PoolSampling(const config::PoolSettings& pool, const std::vector<KeySample>& servers)
+  PoolSampling(const config::PoolSettings& pool, const std::vector<KeySample>& servers,
+               Sampler sampler)
       : pool_(pool) {
+    const auto settings = std::make_shared<const config::PoolSettings>(pool);
     for (const KeySample& one : servers) unchecked_.insert(one.server.name);
     std::map<std::string, std::vector<KeySample>> nodes;
     for (const KeySample& one : servers) nodes[one.server.shard_name()].push_back(one);
     for (auto& entry : nodes) {
       std::packaged_task<std::vector<KeySample>()> task(
-          [node = std::move(entry.second), protocol = pool.protocol] {
-            return sample_node(node, protocol);
-          });
+          [node = std::move(entry.second), settings, sampler] { return sampler(*settings, node); });
       results_.push_back(task.get_future());
       threads_.emplace_back(std::move(task));
     }
@@ -183,6 +209,36 @@ class PoolSampling {
   std::vector<std::thread> threads_;
 };
 
+/// Samples the `servers_of` each pool. `judge` gets the samples, and the backends that were silent.
+void sample_pools(
+    const config::Settings& settings, Sampler sampler,
+    const std::function<std::vector<KeySample>(const config::PoolSettings&)>& servers_of,
+    const std::function<void(const config::PoolSettings&, const std::vector<KeySample>&,
+                             const std::set<std::string>&)>& judge) {
+  const auto deadline = std::chrono::steady_clock::now() + kSampleTimeout;
+  std::vector<PoolSampling> running;
+  const auto judge_running = [&] {
+    for (PoolSampling& one : running) {
+      const std::vector<KeySample> samples = one.collect(deadline);
+      judge(one.pool(), samples, one.unchecked());
+    }
+    running.clear();
+  };
+  for (const config::PoolSettings& pool : settings.pools) {
+    const std::vector<KeySample> servers = servers_of(pool);
+    if (servers.empty()) continue;
+    if (std::chrono::steady_clock::now() >= deadline) {
+      std::set<std::string> unchecked;
+      for (const KeySample& one : servers) unchecked.insert(one.server.name);
+      judge(pool, {}, unchecked);
+      continue;
+    }
+    running.emplace_back(pool, servers, sampler);
+    if (running.size() == kMaxSampledPools) judge_running();
+  }
+  judge_running();
+}
+
 }  // namespace
 
 std::map<std::string, FirstStartVerdict> check_first_starts(const config::Settings& settings,
@@ -191,36 +247,35 @@ std::map<std::string, FirstStartVerdict> check_first_starts(const config::Settin
   std::map<std::string, FirstStartVerdict> verdicts;
   // An observer creates no pool.
   if (settings.cluster.role == config::MemberRole::kObserver) return verdicts;
-  const auto deadline = std::chrono::steady_clock::now() + kSampleTimeout;
-  std::vector<PoolSampling> running;
-  const auto judge_running = [&] {
-    for (PoolSampling& one : running) {
-      const std::vector<KeySample> samples = one.collect(deadline);
-      FirstStartVerdict verdict;
-      if (!samples.empty()) verdict = judge_first_start(one.pool(), may_have_served, samples);
-      verdict.unchecked = one.unchecked();
-      if (!verdict.text.empty() || !verdict.unchecked.empty())
-        verdicts[one.pool().name] = std::move(verdict);
-    }
-    running.clear();
-  };
-  for (const config::PoolSettings& pool : settings.pools) {
-    if (started.contains(pool.name)) continue;
-    const std::vector<KeySample> servers = servers_to_sample(settings, pool);
-    if (std::chrono::steady_clock::now() >= deadline) {
-      for (const KeySample& one : servers) verdicts[pool.name].unchecked.insert(one.server.name);
-      continue;
-    }
-    running.emplace_back(pool, servers);
-    if (running.size() == kMaxSampledPools) judge_running();
-  }
-  judge_running();
+  sample_pools(
+      settings, sample_node,
+      [&](const config::PoolSettings& pool) {
+        return started.contains(pool.name) ? std::vector<KeySample>()
+                                           : servers_to_sample(settings, pool);
+      },
+      [&](const config::PoolSettings& pool, const auto& samples, const auto& unchecked) {
+        FirstStartVerdict verdict;
+        if (!samples.empty()) verdict = judge_first_start(pool, may_have_served, samples);
+        verdict.unchecked = unchecked;
+        if (!verdict.text.empty() || !unchecked.empty()) verdicts[pool.name] = std::move(verdict);
+      });
+  return verdicts;
+}
+
+std::map<std::string, DbZeroVerdict> check_db_zero(const config::Settings& settings) {
+  std::map<std::string, DbZeroVerdict> verdicts;
+  sample_pools(
+      settings, sample_databases,
+      [&](const config::PoolSettings& pool) { return servers_with_db_zero(settings, pool); },
+      [&](const config::PoolSettings& pool, const auto& samples, const auto&) {
+        if (auto verdict = judge_db_zero(samples)) verdicts[pool.name] = std::move(*verdict);
+      });
   return verdicts;
 }
 
 std::optional<FirstStartVerdict> check_late(const config::PoolSettings& pool,
                                             const KeySample& server) {
-  PoolSampling sampling(pool, {server});
+  PoolSampling sampling(pool, {server}, sample_node);
   std::vector<KeySample> samples =
       sampling.collect(std::chrono::steady_clock::now() + kSampleTimeout);
   if (!sampling.unchecked().empty()) return std::nullopt;

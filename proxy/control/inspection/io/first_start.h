@@ -19,6 +19,9 @@ std::map<std::string, FirstStartVerdict> check_first_starts(const config::Settin
                                                             const std::set<std::string>& started,
                                                             bool may_have_served);
 
+/// Returns the verdicts of judge_db_zero(), by pool.
+std::map<std::string, DbZeroVerdict> check_db_zero(const config::Settings& settings);
+
 /// Checks one of servers_to_sample() after its pool has started. Returns nullopt if it is silent.
 std::optional<FirstStartVerdict> check_late(const config::PoolSettings& pool,
                                             const KeySample& server);

@@ -14,6 +14,7 @@
 #include "backends/redis/quorum/acceptor.h"
 #include "consensus/cluster/changes/adoption.h"
 #include "proxy/control/apply/reload_lines.h"
+#include "proxy/control/inspection/hidden_keys.h"
 #include "proxy/control/inspection/server_facts.h"
 #include "proxy/control/migration/copier_task.h"
 #include "proxy/control/orphans/orphans.h"
@@ -218,6 +219,25 @@ TEST_CASE("a start notices another db, also where several backends share a serve
   CHECK_FALSE(changed_database(former, with({{"renamed", 1}})));
   CHECK(changed_database(former, with({{"a", 1}, {"b", 0}})));
   CHECK(changed_database(former, with({{"a", 0}, {"renamed", 2}})));
+}
+
+TEST_CASE("db = 0 hides only the databases that no other backend has") {
+  config::Settings settings;
+  for (const uint32_t db : {0, 2})
+    settings.pools.emplace_back().backends.push_back(
+        {.address = {.host = "h", .port = 1}, .db = db});
+  CHECK(servers_with_db_zero(settings, settings.pools[1]).empty());
+  std::vector<KeySample> samples = servers_with_db_zero(settings, settings.pools[0]);
+  KeySample& sample = samples.at(0);
+  sample.databases = {{0, 5}, {2, 5}};
+  sample.has_run_select = true;
+  CHECK_FALSE(judge_db_zero(samples));
+  sample.databases[1] = 5;
+  CHECK(judge_db_zero(samples).value_or(DbZeroVerdict{}).has_keys);
+  for (const bool is_replica : {false, true}) {
+    sample = {.is_replica = is_replica, .has_run_select = true};
+    CHECK(judge_db_zero(samples).has_value() == !is_replica);
+  }
 }
 
 TEST_CASE("a release overwrites a replica only if its primary has all of its data") {
