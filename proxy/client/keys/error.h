@@ -20,6 +20,10 @@ class Error : public std::runtime_error {
   Error(const std::string& sentence, const std::string& summary, int exit_code = kExitFailed)
       : std::runtime_error(sentence), summary_(summary), exit_code_(exit_code) {}
   int exit_code() const { return exit_code_; }
+  /// Says where the error has happened. `summary` has no client data.
+  void prepend(const std::string& sentence, const std::string& summary) {
+    *this = Error(sentence + what(), summary + problem().text, exit_code_);
+  }
   /// A proxy must use this, because everybody may read what it reports. A command prints what().
   base::Problem problem() const {
     const std::string summary = summary_.what();

@@ -52,6 +52,23 @@ class Expiring(TcpRelay):
             yield piece
 
 
+class Stalling(TcpRelay):
+    """Drops the requests of each connection that writes a list, from its third part on."""
+
+    def __init__(self, test, target):
+        self.has_stalled = threading.Event()
+        super().__init__(test, target)
+
+    def requests(self, pieces, number):
+        parts = 0
+        for piece in pieces:
+            parts += b"\nRPUSH\r" in piece
+            if parts < 3:
+                yield piece
+            else:
+                self.has_stalled.set()
+
+
 class LargeKeys(MigrationTest, BackupTest):
     def pair(self, *options, names="a", **how):
         """Returns the members, and clients of their only server and of a further one."""
@@ -107,6 +124,7 @@ class LargeKeys(MigrationTest, BackupTest):
         must(source, [("SETRANGE", "string", 100 << 20, "end")])
         repeat(source, 3000, "RPUSH", "list", "#")  # a page of the next elements exceeds the limit on a reply
         must(source, [("RPUSH", "list", bytes(1 << 20))] * 100)
+        self.assertIn('key "string" is a long string', self.ok(a.cli("backend", *self.replacement(), "--dry-run")))
         before = a.proxy.peak()
         self.ok(a.cli("backend", *self.replacement(), "--yes"))
         self.assertEqual(target.ask_all([("GETRANGE", "string", 100 << 20, -1), ("LLEN", "list")]), [b"end", 3100])
@@ -175,6 +193,40 @@ class LargeKeys(MigrationTest, BackupTest):
         self.ok(a.cli("backend", *self.replacement(), "--keep-orphans", "--yes"))
         self.same(own_picture(target), expected)
         self.assertEqual(keys_on(self.source), set())
+
+    def test_a_cancel_within_a_key_leaves_no_part_of_it(self):
+        self.source, self.target = (self.shard_server(*STRICT) for _ in range(2))
+        relays = [Stalling(self, one.address) for one in (self.source, self.target)]
+        (a,) = self.found("a", {"backends": [relays[0].address], **self.PATIENT})
+        # The parts of an orphaned key go to the source.
+        for holder, receiver, relay in (self.source, self.target, relays[1]), (self.target, self.source, relays[0]):
+            with Resp(holder.address) as client:
+                repeat(client, 3000, "RPUSH", "list", "#" + "." * 300)
+                self.begin(a, "replace", relays[0].address, relays[1].address, "--keep-orphans")
+                wait_until(relay.has_stalled.is_set, "the first parts")
+                (partial,) = keys_on(receiver)
+                self.ok(a.cli("pool", "migration", "--cancel"))
+                self.assertEqual(self.wait_for_end(a)["state"], "cancelled")
+                self.assertEqual(client.ask_all([("LLEN", "list"), ("DEL", "list")]), [3000, 1])
+            with Resp(receiver.address) as client:
+                wait_until(lambda: not client.ask("EXISTS", partial), "the parts to go")
+                self.assertIn(b"expired_keys:0", client.ask("INFO", "stats"))
+
+    def test_a_value_above_the_limit_of_its_target_stops_the_plan_or_cancels_the_migration(self):
+        a, source, target = self.pair()
+        must(target, [("CONFIG", "SET", "proto-max-bulk-len", "1mb")])
+        must(source, [("SET", "too long", bytes((1 << 20) + 1))])
+        done = a.cli("backend", *self.replacement(), "--yes")
+        self.assertRegex(
+            done.stderr, f'key "too long" has 1,048,577 bytes, .*proto-max-bulk-len of {self.target.address}'
+        )
+        self.assertEqual((done.returncode, self.pool_status(a).get("last_migration")), (1, None))
+        must(source, [("SET", "too long", bytes(1 << 20)), ("RPUSH", "list", "a", bytes(2 << 20))])
+        self.assertIn("an element has 2,097,152 bytes", a.cli("backend", *self.replacement(), "--yes").stderr)
+        self.assertEqual((self.wait_for_end(a)["state"], keys_on(self.target)), ("cancelled", set()))
+        must(source, [("RPOP", "list")])
+        self.ok(a.cli("backend", *self.replacement(), "--yes"))
+        self.assertEqual(target.ask("STRLEN", "too long"), 1 << 20)
 
     def expires_in_the_copy(self, program, hash_read):
         reads = {b"string": b"GETRANGE", b"hash": hash_read, b"list": b"LRANGE", b"set": b"SSCAN", b"stream": b"XRANGE"}

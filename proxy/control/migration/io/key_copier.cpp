@@ -4,19 +4,14 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdlib>
 #include <thread>
 #include <utility>
 
-#include "backends/redis/connection_names.h"
-#include "backends/redis/lease_script.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/format.h"
-#include "consensus/base/saturating.h"
-#include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
-#include "proxy/control/migration/copier_task.h"
+#include "proxy/control/migration/io/libraries.h"
 #include "proxy/control/phrases.h"
 
 namespace quorate::control {
@@ -26,116 +21,15 @@ namespace {
 using Route = MigrationRoutes::Route;
 
 constexpr size_t kKeysInBatch = 500;
-/// A server may limit the replies that wait for a client.
-constexpr uint64_t kBytesInBatch = uint64_t{512} << 10;
-/// sweep_rate is meant for quorum pools, where the copy of a key costs several times as much.
-constexpr uint64_t kCopiesPerSweptKey = 5;
 
-/// Returns how far the server's clock is ahead of this proxy's monotonic clock.
-int64_t clock_of(keys::Keyspace& server) {
-  constexpr int64_t kLongest = int64_t{1} << 40;  // so that the sum cannot overflow
-  base::Duration shortest = base::Duration::max();
-  int64_t ahead_ms = 0;
-  for (int tries = 0; tries < 3; ++tries) {  // a slow reply tells little
-    const base::Instant asked = common::monotonic_now();
-    wire::RespTree time = server.require(0, {"TIME"});
-    const base::Duration took = common::monotonic_now() - asked;
-    if (took >= shortest) continue;
-    shortest = took;
-    const auto part = [&](size_t i) {
-      return std::clamp<int64_t>(keys::number_in(keys::element(time, i)), 0, kLongest);
-    };
-    ahead_ms = part(0) * 1000 + part(1) / 1000 -
-               (asked + took / 2).time_since_epoch() / std::chrono::milliseconds(1);
-  }
-  return ahead_ms;
-}
-
-/// Returns the lowest of the server's limits on a request or a reply, as far as it tells them.
-uint64_t lowest_limit_of(keys::Keyspace& server, const std::string& config_command) {
-  uint64_t lowest = UINT64_MAX;
-  for (const char* name :
-       {"proto-max-bulk-len", "client-query-buffer-limit", "client-output-buffer-limit"}) {
-    const wire::RespTree reply = server.ask(0, {config_command, "GET", name});
-    std::string_view words = reply.text_of(name);
-    if (words.starts_with("normal ")) base::cut_at(words, ' ');
-    const uint64_t limit = base::parse_integer<uint64_t>(base::cut_at(words, ' ')).value_or(0);
-    if (limit != 0) lowest = std::min(lowest, limit);
-  }
-  return lowest;
-}
-
-/// Passes the keys to `visit` in batches. Only a batch of one key may exceed kBytesInBatch.
-void in_batches(std::span<keys::KeyFacts> rest,
-                const std::function<void(std::span<keys::KeyFacts>)>& visit) {
-  while (!rest.empty()) {
-    size_t count = 1;
-    uint64_t bytes = rest.front().bytes;
-    while (count < rest.size() && (bytes += rest[count].bytes) <= kBytesInBatch) ++count;
-    visit(rest.first(count));
-    rest = rest.subspan(count);
-  }
-}
-
-/// Runs `copy`, and adds to its errors that the size of this key may be the reason.
-void blame_size(const keys::KeyFacts& facts, const std::function<void()>& copy) {
-  if (facts.bytes <= kBytesInBatch) return copy();
-  const auto sentence = [&](const keys::Error& error) {
-    return fmt::format("{}, during the copy of {}", error.what(), keys::named_key(facts.key));
-  };
-  const auto transient = [&](const keys::Error& error) {
-    return keys::TransientError(
-        sentence(error),
-        fmt::format(
-            "{}, during the copy of a key with {} bytes. One of its elements may exceed the "
-            "server's client-query-buffer-limit, proto-max-bulk-len or "
-            "client-output-buffer-limit",
-            error.problem().text, base::format_count(facts.bytes)));
-  };
-  try {
-    copy();
-  } catch (const keys::TransientError& error) {
-    throw transient(error);
-  } catch (const keys::RepeatedError& error) {
-    throw transient(error);
-  } catch (const keys::Error& error) {
-    const bool is_too_long =
-        std::string_view(error.what()).find("ERR string exceeds") != std::string_view::npos;
-    throw keys::Error(sentence(error),
-                      is_too_long ? "a string is longer than its target's proto-max-bulk-len"
-                                  : error.problem().text);
-  }
-}
-
-/// Returns the codes in a reply of FUNCTION LIST, by the names of their libraries.
-std::map<std::string, std::string> libraries_in(wire::RespTree& list) {
-  std::map<std::string, std::string> codes;
-  for (wire::RespTree& library : list.elements)
-    codes[keys::field(library, "library_name").text] = keys::field(library, "library_code").text;
-  return codes;
-}
+LargeKeys::Groups groups_in(const keys::Digest& digest) { return {digest.groups, digest.counters}; }
 
 }  // namespace
 
 KeyCopier::KeyCopier(const MigrationSite& site, NodeConnections& nodes,
                      keys::RetryPolicy& retry_policy, SharedCopierCounts& counts)
-    : site_(site),
-      nodes_(nodes),
-      retry_policy_(retry_policy),
-      reader_policy_(base::Duration(), {[](const std::string&) {}, [] { return std::nullopt; }}),
-      counts_(counts),
-      large_bytes_(std::min(keys::kLargeKeyBytes, site.max_key_bytes())) {
-  for (auto& [index, node] : nodes_) {
-    states_[index] = {
-        .has_exact_expiry = !node.keyspace().ask(0, {"PEXPIRETIME", "~q:0"}).is_error(),
-        .has_max_memory = node.room().has_value(),
-        .clock_ms = clock_of(node.keyspace()),
-        .usage_kind = keys::usage_kind_at(node.keyspace())};
-    // A dump may be somewhat larger than the key.
-    const uint64_t limit = lowest_limit_of(node.keyspace(), site_.config_command) / 2;
-    large_bytes_ = std::max(std::min(large_bytes_, limit), kBytesInBatch);
-    look_at(index);
-  }
+    : site_(site), nodes_(nodes), retry_policy_(retry_policy), counts_(counts) {
+  for (const auto& entry : nodes_) look_at(entry.first);
 }
 
 ServerActivity::Changes KeyCopier::look_at(size_t node) {
@@ -145,19 +39,10 @@ ServerActivity::Changes KeyCopier::look_at(size_t node) {
       2);
   redis::Info info;
   for (const wire::RespTree& section : sections) info.add(section.text);
-  ServerActivity::Changes changes = states_.at(node).activity.look(info);
+  ServerActivity::Changes changes = activities_[node].look(info);
   if (!changes.reset.empty())
     throw keys::TransientError(server.server().label + " " + changes.reset);
   return changes;
-}
-
-void KeyCopier::require_no_evictions(size_t node) {
-  NodeConnection& target = nodes_.at(node);
-  std::optional<ServerActivity>& activity = states_.at(node).since_first_copy;
-  if (!activity) activity.emplace();
-  const std::string stats = target.keyspace().info("stats");
-  if (!activity->look(redis::Info(stats)).has_evicted) return;
-  throw keys::Error(target.server().label + " has evicted keys, so it has no room for the copies");
 }
 
 void KeyCopier::listen() {
@@ -173,12 +58,10 @@ void KeyCopier::listen() {
 
 void KeyCopier::pace(size_t keys) {
   constexpr std::chrono::milliseconds kSlice{10};
-  const base::Duration length = base::Duration(std::chrono::seconds(1)) * keys /
-                                (site_.pool->limits.sweep_rate * kCopiesPerSweptKey);
   for (base::Instant now; (now = common::monotonic_now()) < paced_until_; listen()) {
     std::this_thread::sleep_for(std::min<base::Duration>(paced_until_ - now, kSlice));
   }
-  paced_until_ = common::monotonic_now() + length;
+  paced_until_ = common::monotonic_now() + time_for_keys(keys, site_.pool->limits.sweep_rate);
 }
 
 void KeyCopier::scan(size_t Route::*end, bool shows_progress, const Visit& visit) {
@@ -218,64 +101,8 @@ void KeyCopier::check_targets() {
 
 void KeyCopier::keep_orphans() {
   scan(&Route::copy, false, [this](size_t node, uint32_t database, keys::Words& page) {
-    NodeConnection& holder = nodes_.at(node);
-    in_groups(node, database, std::move(page), [&](std::span<const keys::KeyFacts> group) {
-      if (is_large(group.front())) return keep_large_orphan(node, database, group.front());
-      std::map<size_t, std::vector<keys::Record>> by_owner;
-      for (keys::Record& record : keys::dump_records(holder.keyspace(), database, group,
-                                                     states_.at(node).has_exact_expiry)) {
-        if (!record.exists()) continue;
-        const size_t owner = site_.routes->route_of(record.key)->owner;
-        keys::shift_expiry(record, clock_shift_ms(node, owner));
-        record.commands.front().pop_back();  // without REPLACE, the owner's key stays
-        by_owner[owner].push_back(std::move(record));
-      }
-      for (const auto& [index, records] : by_owner) {
-        NodeConnection& owner = nodes_.at(index);
-        owner.keyspace().write(holder.database_at(owner, database), records);
-      }
-    });
+    transfer_.keep_orphans(node, database, std::move(page));
   });
-}
-
-void KeyCopier::keep_large_orphan(size_t node, uint32_t database, const keys::KeyFacts& facts) {
-  // Clients use the owner, so the parts go into a hidden key. That expires if this runner dies.
-  const std::string partial = std::string(redis::kPartialKeyPrefix) + "0";
-  const size_t index = site_.routes->route_of(facts.key)->owner;
-  keys::Keyspace& owner = nodes_.at(index).keyspace();
-  const uint32_t there = nodes_.at(node).database_at(nodes_.at(index), database);
-  if (owner.exist(there, {facts.key}).front()) return;
-  keys::Words expiry = {"PERSIST", partial};
-  const keys::Words renewal = {"EXPIRE", partial, "20"};
-  const auto lost = [] {
-    return keys::TransientError("an orphaned key has changed during its copy");
-  };
-  bool has_begun = false;
-  const auto sink = [&](keys::Record& part) {
-    keys::shift_expiry(part, clock_shift_ms(node, index));
-    part.key = partial;
-    for (keys::Words& words : part.commands) words[words.front() == "XGROUP" ? 2 : 1] = partial;
-    if (part.expires_ms >= 0) {
-      expiry = part.commands.front();
-      return;
-    }
-    // If the first parts have expired, this one makes a new key without a lifetime.
-    const bool is_first = !std::exchange(has_begun, part.exists());
-    if (has_begun && is_first) part.commands.push_back(renewal);
-    owner.write(there, {&part, 1});
-    if (has_begun && owner.require(there, {"PTTL", partial}).integer < 0) throw lost();
-    owner.require(there, renewal);
-    listen();
-  };
-  const auto reading = reader_at(node).read_in_parts(database, {facts.key, facts.type}, sink);
-  if (reading == keys::KeyReader::Reading::kChanged) throw lost();
-  if (!has_begun) return;
-  const std::vector<keys::Words> commands = {
-      {"MULTI"}, expiry, {"RENAMENX", partial, facts.key}, {"UNLINK", partial}, {"EXEC"}};
-  std::string requests;
-  for (const keys::Words& words : commands) keys::append_words(requests, words);
-  wire::RespTree replies = owner.ask_all(there, requests, commands.size()).back();
-  if (keys::element(replies, 0).integer != 1) throw lost();
 }
 
 void KeyCopier::delete_copies(bool is_cleanup) {
@@ -342,15 +169,13 @@ base::Problem KeyCopier::copy_changes(base::Instant deadline) {
         changes.streams ? source->second.streams : source->second.streams_with_groups;
     for (auto& [database, page] : streams.pages()) {
       unchanged += page.size();
-      copy(node, database, std::move(page), &LargeCopy::may_have_changed);
+      copy(node, database, std::move(page), LargeKeys::Change::kGroups);
     }
   }
   for (const auto& entry : sources_) copy_large_keys(entry.first, deadline);
   if (has_new_functions) copy_functions();
   expiries_.catch_up();
-  for (const auto& [index, state] : states_) {
-    if (state.since_first_copy) require_no_evictions(index);
-  }
+  transfer_.require_no_evictions();
   std::string count = base::counted(counts_.copied - before, "key");
   if (unchanged != 0) {
     count += ", of which " + base::counted(unchanged, "stream") +
@@ -379,138 +204,101 @@ void KeyCopier::copy_changed_keys(size_t node) {
   }
 }
 
-void KeyCopier::in_groups(size_t node, uint32_t database, keys::Words keys,
-                          const std::function<void(std::span<const keys::KeyFacts>)>& visit) {
-  keys::Keyspace& server = nodes_.at(node).keyspace();
-  auto facts = keys::describe_keys(server, database, std::move(keys), states_.at(node).usage_kind);
-  in_batches(facts, [&](std::span<keys::KeyFacts> estimated) {
-    // The estimate may have missed a large element.
-    if (!is_large(estimated.front())) keys::measure_keys(server, database, estimated);
-    in_batches(estimated, [&](std::span<keys::KeyFacts> group) {
-      const keys::KeyFacts& first = group.front();
-      if (!is_large(first) && first.bytes > site_.max_key_bytes()) {
-        throw keys::Error(
-            keys::named_key(first.key),
-            fmt::format("a module's key has {} bytes, more than a quarter of a proxy's max_memory",
-                        base::format_count(first.bytes)));
-      }
-      visit(group);
-      listen();
-    });
-  });
-}
-
-keys::KeyReader& KeyCopier::reader_at(size_t node) {
-  keys::Endpoint endpoint = nodes_.at(node).endpoint();
-  endpoint.connects_once = false;  // it only reads, and the node's connection notices a restart
-  return readers_.try_emplace(node, endpoint, reader_policy_).first->second;
-}
-
-void KeyCopier::copy(size_t node, uint32_t database, keys::Words keys, bool LargeCopy::*flag) {
+void KeyCopier::copy(size_t node, uint32_t database, keys::Words keys, LargeKeys::Change change) {
   Source& source = sources_.at(node);
   source.databases.insert(database);
   // Such a key may be small or gone by now, but its parts may be under way.
   std::erase_if(keys, [&](const std::string& key) {
-    const auto found = source.large.find({database, key});
-    if (found != source.large.end()) found->second.*flag = true;
-    return found != source.large.end();
+    return source.large.on_change({database, key}, change);
   });
-  in_groups(node, database, std::move(keys), [&](std::span<const keys::KeyFacts> group) {
-    if (is_large(group.front())) {
-      source.large.try_emplace({database, group.front().key});
-    } else {
-      copy_group(node, database, group);
-    }
+  transfer_.in_groups(node, database, std::move(keys), [&](Group group) {
+    if (!transfer_.is_large(group.front())) return copy_group(node, database, group);
+    source.large.add({database, group.front().key});
   });
 }
 
 void KeyCopier::copy_large_keys(size_t node, base::Instant deadline) {
-  auto& large = sources_.at(node).large;
-  std::vector<std::pair<uint32_t, std::string>> names;  // the map changes meanwhile
-  for (auto& [name, state] : large) {
-    state.is_of_this_round = false;
-    if (state.has_changed || state.may_have_changed) names.push_back(name);
-  }
-  for (const auto& name : names) {
-    LargeCopy& state = large.at(name);
-    if (state.bytes > largest_.bytes) largest_ = {name.second, true, "", state.bytes};
-    // The feed is silent about consumer groups, and they are usually much smaller than a stream.
-    if (std::exchange(state.may_have_changed, false) && !state.has_changed) {
-      const auto now = reader_at(node).digest_of(name.first, {name.second, "stream", true},
-                                                 [this] { listen(); });
-      state.has_changed =
-          !now || now->groups != state.digest.groups || now->counters != state.digest.counters;
+  LargeKeys& large = sources_.at(node).large;
+  large.begin_round();
+  while (const auto task = large.next(common::monotonic_now(), deadline)) {
+    const uint32_t database = task->name.first;
+    const std::string& key = task->name.second;
+    if (task->is_comparison) {
+      if (task->bytes > largest_.bytes) largest_ = {key, true, "", task->bytes};
+      const auto now = transfer_.reader_at(node).digest_of(database, {key, "stream", true},
+                                                           [this] { listen(); });
+      large.on_compared(task->name, now ? std::optional(groups_in(*now)) : std::nullopt);
+      continue;
     }
-    if (state.has_changed && common::monotonic_now() + state.took < deadline)
-      copy_large_key(node, name.first, name.second);
+    transfer_.in_groups(node, database, {key}, [&](Group group) {
+      if (!transfer_.is_large(group.front())) {
+        keys::Record deletion{key};  // RESTORE would free the old copy at once, which blocks
+        transfer_.write(node, database, {&deletion, 1});
+        large.remove(task->name);
+      }
+      copy_group(node, database, group);
+    });
   }
 }
 
-void KeyCopier::copy_large_key(size_t node, uint32_t database, const std::string& key) {
-  auto& large = sources_.at(node).large;
-  in_groups(node, database, {key}, [&](std::span<const keys::KeyFacts> group) {
-    const keys::KeyFacts& facts = group.front();
-    if (is_large(facts)) {
-      if (facts.bytes > largest_.bytes) largest_ = facts;
-      note_streams(node, database, group);
-      blame_size(facts, [&] { copy_parts(node, database, facts, large.at({database, key})); });
-      return expiries_.on_copied(group);
+void KeyCopier::copy_group(size_t node, uint32_t database, Group keys) {
+  const keys::KeyFacts& largest = *std::ranges::max_element(keys, {}, &keys::KeyFacts::bytes);
+  if (largest.bytes > largest_.bytes) largest_ = largest;
+  note_streams(node, database, keys);
+  try {
+    if (transfer_.is_large(largest)) {
+      copy_parts(node, database, largest);
+    } else {
+      transfer_.copy_whole(node, database, keys);
+      counts_.copied +=
+          static_cast<uint64_t>(std::ranges::count(keys, true, &keys::KeyFacts::exists));
     }
-    // RESTORE would free the old copy at once, which blocks the target.
-    std::vector<keys::Record> deletion = {{key}};
-    write(node, database, deletion);
-    large.erase({database, key});
-    copy_group(node, database, group);
-  });
+  } catch (keys::Error& error) {
+    // The size may be the reason, if a server does not tell its limits.
+    if (largest.bytes > kBytesInBatch) {
+      error.prepend(fmt::format("during the copy of {}: ", keys::named_key(largest.key)),
+                    fmt::format("during the copy of a key with {} bytes: ",
+                                base::format_count(largest.bytes)));
+    }
+    throw;
+  }
+  expiries_.on_copied(keys);
 }
 
-void KeyCopier::copy_parts(size_t node, uint32_t database, const keys::KeyFacts& facts,
-                           LargeCopy& state) {
+void KeyCopier::copy_parts(size_t node, uint32_t database, const keys::KeyFacts& facts) {
+  using enum keys::KeyReader::Reading;
+  LargeKeys& large = sources_.at(node).large;
   const base::Instant began = common::monotonic_now();
-  state = {.has_changed = false, .is_of_this_round = true, .bytes = facts.bytes};
-  const bool has_table = keys::is_collection(facts.type) && facts.type != "list";
-  uint64_t written = 0;
-  const auto sink = [&](keys::Record& part) {
-    if (facts.type == "stream") state.digest.add(part);
-    if (part.exists()) {
-      if (part.commands.back().front() == "HPEXPIREAT") state.has_expiring_fields = true;
-      // Any part may double a hash table. A string takes all its room with its first part.
-      const uint64_t bytes = part.bytes();
-      keys::KeyFacts needed{.key = facts.key, .bytes = bytes + (has_table ? written / 4 : 0)};
-      if (facts.type == "string") needed.bytes = written == 0 ? facts.bytes : 0;
-      require_room({&needed, 1});
-      written += bytes;
-    }
-    std::vector<keys::Record> records;
-    records.push_back(std::move(part));
-    write(node, database, records);
+  large.on_copy_begun({database, facts.key}, facts.bytes);
+  keys::Digest digest;
+  bool has_expiring_fields = false;
+  const auto reading = transfer_.copy_parts(node, database, facts, [&](const keys::Record& part) {
+    if (facts.type == "stream") digest.add(part);
+    if (part.exists() && part.commands.back().front() == "HPEXPIREAT") has_expiring_fields = true;
     listen();
     relieve_feeds();
-  };
-  const auto reading = reader_at(node).read_in_parts(database, {facts.key, facts.type}, sink);
-  if (reading == keys::KeyReader::Reading::kChanged) state.has_changed = true;
-  if (reading == keys::KeyReader::Reading::kComplete) ++counts_.copied;
-  state.took = common::monotonic_now() - began;
+  });
+  large.on_copied({database, facts.key}, {reading == kChanged, has_expiring_fields,
+                                          groups_in(digest), common::monotonic_now() - began});
+  if (reading == kComplete) ++counts_.copied;
 }
 
 std::optional<base::Problem> KeyCopier::late_large_key() {
-  for (auto& [index, source] : sources_) {
-    if (!source.large.empty()) source.feed.catch_up();
-    for (const auto& [name, state] : source.large) {
-      // A client that bypasses the proxies can write in a pause. A field that expires tears
-      // nothing.
-      const bool may_be_torn =
-          state.is_of_this_round && !state.has_expiring_fields && source.feed.covers(name.second);
-      if (!state.has_changed && !may_be_torn) continue;
-      return base::Problem{
-          fmt::format("a key with {} bytes keeps changing", base::format_count(state.bytes)),
-          "it is " + keys::named_key(name.second)};
-    }
+  for (auto& entry : sources_) {
+    Source& source = entry.second;
+    if (source.large.empty()) continue;
+    source.feed.catch_up();
+    const auto late =
+        source.large.late_key([&](const std::string& key) { return source.feed.covers(key); });
+    if (!late) continue;
+    return base::Problem{
+        fmt::format("a key with {} bytes keeps changing", base::format_count(late->bytes)),
+        "it is " + keys::named_key(late->name.second)};
   }
   return std::nullopt;
 }
 
-void KeyCopier::note_streams(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys) {
+void KeyCopier::note_streams(size_t node, uint32_t database, Group keys) {
   Source& source = sources_.at(node);
   std::vector<const std::string*> streams;
   std::string requests;
@@ -531,101 +319,8 @@ void KeyCopier::note_streams(size_t node, uint32_t database, std::span<const key
   throw keys::Error("the names of the streams need more than a sixteenth of max_memory");
 }
 
-void KeyCopier::require_room(std::span<const keys::KeyFacts> keys) {
-  std::map<size_t, uint64_t> by_target;
-  for (const keys::KeyFacts& one : keys)
-    by_target[site_.routes->route_of(one.key)->copy] += one.bytes;
-  for (const auto& [index, bytes] : by_target) {
-    NodeConnection& target = nodes_.at(index);
-    if (bytes == 0 || !states_.at(index).has_max_memory || target.room().value_or(bytes) >= bytes)
-      continue;
-    throw keys::Error(target.server().label + " has no room for further keys within its maxmemory");
-  }
-}
-
-void KeyCopier::copy_group(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys) {
-  const keys::KeyFacts& largest = *std::ranges::max_element(keys, {}, &keys::KeyFacts::bytes);
-  if (largest.bytes > largest_.bytes) largest_ = largest;
-  note_streams(node, database, keys);
-  require_room(keys);
-  blame_size(largest, [&] {
-    const keys::Words names = copy_dumps(node, database, keys);
-    if (names.empty()) return;
-    reader_at(node).read(database, names, [&](std::vector<keys::Record>& records) {
-      write(node, database, records);
-    });
-  });
-  expiries_.on_copied(keys);
-  counts_.copied += static_cast<uint64_t>(std::ranges::count(keys, true, &keys::KeyFacts::exists));
-}
-
-keys::Words KeyCopier::copy_dumps(size_t node, uint32_t database,
-                                  std::span<const keys::KeyFacts> keys) {
-  Source& source = sources_.at(node);
-  keys::Words left;
-  std::vector<keys::KeyFacts> dumped;
-  for (const keys::KeyFacts& one : keys) {
-    // The expiries of a hash's fields are inside its dump, where they cannot be shifted.
-    const bool needs_shift =
-        one.type == "hash" && clock_shift_ms(node, site_.routes->route_of(one.key)->copy) != 0;
-    source.has_refused_dumps || needs_shift ? left.push_back(one.key) : dumped.push_back(one);
-  }
-  auto records = keys::dump_records(nodes_.at(node).keyspace(), database, dumped,
-                                    states_.at(node).has_exact_expiry);
-  try {
-    write(node, database, records);
-  } catch (const keys::Error& error) {
-    if (!keys::is_refusal_of_dump(error.what())) throw;
-    source.has_refused_dumps = true;
-    for (keys::KeyFacts& one : dumped) left.push_back(std::move(one.key));
-  }
-  return left;
-}
-
-void KeyCopier::write(size_t node, uint32_t database, std::vector<keys::Record>& records) {
-  std::map<size_t, std::vector<keys::Record>> by_target;
-  for (keys::Record& record : records) {
-    const size_t target = site_.routes->route_of(record.key)->copy;
-    keys::shift_expiry(by_target[target].emplace_back(std::move(record)),
-                       clock_shift_ms(node, target));
-  }
-  for (const auto& [index, some] : by_target) {
-    NodeConnection& target = nodes_.at(index);
-    if (!states_.at(index).since_first_copy) require_no_evictions(index);
-    target.keyspace().write(nodes_.at(node).database_at(target, database), some);
-  }
-}
-
-std::map<std::string, std::string> KeyCopier::libraries_at(size_t node) {
-  keys::Keyspace& server = nodes_.at(node).keyspace();
-  const std::string memory = server.info("memory");
-  if (redis::Info(memory).number("number_of_libraries") == 0) return {};
-  wire::RespTree list = server.require(0, {"FUNCTION", "LIST", "WITHCODE"});
-  return libraries_in(list);
-}
-
-std::string KeyCopier::exchange_library(size_t node, const std::string& name,
-                                        const std::string& code) {
-  const std::string requests =
-      wire::encode_command({"MULTI"}) +
-      wire::encode_command({"FUNCTION", "LIST", "LIBRARYNAME", name, "WITHCODE"}) +
-      (code.empty() ? wire::encode_command({"FUNCTION", "DELETE", name})
-                    : wire::encode_command({"FUNCTION", "LOAD", "REPLACE", code})) +
-      wire::encode_command({"EXEC"});
-  wire::RespTree replies = nodes_.at(node).keyspace().ask_all(0, requests, 4).back();
-  // The change fails only if a client has deleted the library, or moved its functions to another.
-  return keys::element(replies, 1).is_error() ? code
-                                              : libraries_in(keys::element(replies, 0))[name];
-}
-
 void KeyCopier::copy_functions() {
-  if (sources_.empty()) return;
-  for (const auto& [name, code] : libraries_at(sources_.begin()->first)) {
-    for (auto& [index, node] : nodes_) {
-      if (!node.node().is_off_ring) continue;
-      node.keyspace().require(0, {"FUNCTION", "LOAD", "REPLACE", code});
-    }
-  }
+  if (!sources_.empty()) copy_libraries(nodes_.at(sources_.begin()->first), nodes_);
 }
 
 void KeyCopier::hand_over_events(uint64_t epoch, base::Instant deadline) {
@@ -652,29 +347,12 @@ void KeyCopier::hand_over_events(uint64_t epoch, base::Instant deadline) {
 
 void KeyCopier::prepare_cutover() {
   for (auto& [index, node] : nodes_) {
-    if (node.node().is_owner && site_.pool->has_leases()) copy_uncounted_misses(index);
+    if (node.node().is_owner && site_.pool->has_leases()) transfer_.copy_uncounted_misses(index);
   }
 }
 
 void KeyCopier::renew_guards() {
-  // On a server that has all keys, a guard would fail a function for nothing.
-  const bool needs_guards = !site_.routes->uses_one_node() && site_.pool->limits.check_script_keys;
-  const auto* placement = needs_guards ? &site_.routes->used_spec() : nullptr;
-  full_servers_.clear();
-  for (auto& [index, node] : nodes_) {
-    if (node.node().is_off_ring) continue;
-    try {
-      for (const auto& library : libraries_at(index)) {
-        renew_guard(library.second, placement, [&, at = index](const std::string& code) {
-          listen();
-          return exchange_library(at, library.first, code);
-        });
-      }
-    } catch (const keys::Error& error) {
-      if (std::string_view(error.what()).find(": OOM ") == std::string_view::npos) throw;
-      full_servers_.push_back(node.server().label);
-    }
-  }
+  full_servers_ = renew_all_guards(site_, nodes_, [this] { listen(); });
 }
 
 std::string KeyCopier::clean_up() {
@@ -683,35 +361,6 @@ std::string KeyCopier::clean_up() {
   if (full_servers_.empty()) return {};
   return "the functions have their old guards, because " + listed(full_servers_) +
          " had no free memory. Make room, and load the libraries again";
-}
-
-void KeyCopier::copy_uncounted_misses(size_t source) {
-  NodeConnection& server = nodes_.at(source);
-  const std::vector<std::string>& prefixes = site_.pool->policies.lease_prefixes;
-  std::string requests;
-  for (const std::string& prefix : prefixes)
-    requests += wire::encode_command({"HGET", redis::lease_sum_key(prefix), "full"});
-  for (const auto& size : server.sizes()) {
-    const auto ends = server.keyspace().ask_all(size.first, requests, prefixes.size());
-    for (size_t i = 0; i < prefixes.size(); ++i) {
-      const auto end = base::parse_integer<int64_t>(ends[i].text);
-      for (auto& [index, target] : nodes_) {
-        if (!end || !target.node().gets_copies || index == source) continue;
-        const std::string shifted =
-            std::to_string(base::saturating_add(*end, clock_shift_ms(source, index)));
-        target.keyspace().require(server.database_at(target, size.first),
-                                  {"EVAL", std::string(redis::kTakeUncountedMisses), "1",
-                                   redis::lease_sum_key(prefixes[i]), shifted});
-      }
-    }
-  }
-}
-
-int64_t KeyCopier::clock_shift_ms(size_t from, size_t to) const {
-  // A smaller difference may come from the measurement, and expiries should stay exact.
-  constexpr int64_t kNoiseMs = 100;
-  const int64_t shift = states_.at(to).clock_ms - states_.at(from).clock_ms;
-  return std::abs(shift) <= kNoiseMs ? 0 : shift;
 }
 
 }  // namespace quorate::control

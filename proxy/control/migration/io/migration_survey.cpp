@@ -24,6 +24,7 @@ namespace {
 
 constexpr uint64_t kKeysInSurvey = 100'000;
 constexpr std::chrono::seconds kSurveyTime{2};
+constexpr uint64_t kBlockingStringBytes = 64 * limits::kMiB;
 
 struct Amount {
   uint64_t keys = 0;
@@ -136,14 +137,18 @@ class Surveyor {
       for (keys::KeyFacts& one : keys::describe_keys(node.keyspace(), database, std::move(page))) {
         const size_t target = site_.routes->route_of(one.key)->copy;
         leaving[target].add({1, one.bytes});
-        if (nodes_.contains(target) && tried.emplace(target, database).second) {
-          nodes_.at(target).keyspace().ask(node.database_at(nodes_.at(target), database), {"PING"});
+        if (nodes_.contains(target)) {
+          NodeConnection& other = nodes_.at(target);
+          if (tried.emplace(target, database).second)
+            other.keyspace().ask(node.database_at(other, database), {"PING"});
+          other.require_fit(node, database, one);
         }
         if (!keys::has_parts(one.type) && one.bytes > site_.max_key_bytes()) {
           refuse(keys::named_key(one.key) +
                  " has the type of a module, and needs more than a quarter of this proxy's "
                  "max_memory");
         }
+        if (one.type == "string" && one.bytes > longest_string_.bytes) longest_string_ = one;
         if (one.bytes > largest_.bytes) largest_ = std::move(one);
       }
       return true;
@@ -173,6 +178,11 @@ class Surveyor {
                           keys::named_key(largest_.key), base::format_bytes(largest_.bytes));
     }
     survey_.lines.push_back(std::move(line));
+    if (longest_string_.bytes <= kBlockingStringBytes) return;
+    survey_.lines.push_back(
+        keys::named_key(longest_string_.key) +
+        " is a long string: its target and that server's replicas will answer nobody "
+        "while they allocate it");
   }
 
   void note_tag(const std::string& key) {
@@ -317,6 +327,7 @@ class Surveyor {
   std::map<size_t, uint64_t> returning_;
   std::map<uint64_t, KeysOfTag> tags_;  // by the hash of the tag; about kKeysInSurvey at most
   keys::KeyFacts largest_;
+  keys::KeyFacts longest_string_;
   bool is_estimate_ = false;
   MigrationSurvey survey_;
 };

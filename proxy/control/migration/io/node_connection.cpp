@@ -178,4 +178,38 @@ std::optional<uint64_t> NodeConnection::room() {
   return redis::Info(keyspace_.info("memory")).room();
 }
 
+const SizeLimits& NodeConnection::limits() {
+  const auto ask = [this](const char* name) {
+    return size_limit_in(keyspace_.ask(0, {site_.config_command, "GET", name}).text_of(name));
+  };
+  if (!limits_) {
+    limits_ = {ask("proto-max-bulk-len"), ask("client-query-buffer-limit"),
+               ask("client-output-buffer-limit")};
+  }
+  return *limits_;
+}
+
+void NodeConnection::require_fit(NodeConnection& source, uint32_t database,
+                                 const keys::KeyFacts& facts) {
+  if (facts.type != "string" || facts.bytes <= kBytesInBatch || facts.bytes <= limits().string)
+    return;
+  const auto length =
+      static_cast<uint64_t>(source.keyspace().ask(database, {"STRLEN", facts.key}).integer);
+  if (length <= limits().string) return;
+  const std::string why = fmt::format(" has {} bytes, more than the proto-max-bulk-len of {}",
+                                      base::format_count(length), endpoint_.name);
+  throw keys::Error(keys::named_key(facts.key) + why, "a string" + why);
+}
+
+void NodeConnection::require_fit(const keys::Record& part) {
+  for (const keys::Words& words : part.commands) {
+    const size_t length = std::ranges::max_element(words, {}, &std::string::size)->size();
+    if (length <= limits().element()) continue;
+    throw keys::Error(
+        fmt::format("an element has {} bytes, more than the proto-max-bulk-len or the "
+                    "client-query-buffer-limit of {}",
+                    base::format_count(length), endpoint_.name));
+  }
+}
+
 }  // namespace quorate::control

@@ -10,7 +10,8 @@
 #include <vector>
 
 #include "backends/redis/events/keyspace_event.h"
-#include "proxy/client/keys/keyspace.h"
+#include "proxy/client/keys/dumps.h"
+#include "proxy/control/migration/copy_limits.h"
 #include "proxy/control/migration/migration_routes.h"
 #include "proxy/control/orphans/orphans.h"
 
@@ -84,8 +85,16 @@ class NodeConnection {
   std::optional<std::string> publish(const redis::EventMarker& marker);
   /// From now on, scan() publishes a marker with this epoch before each page.
   void mark_scans(uint64_t epoch) { epoch_of_scans_ = epoch; }
+  /// Returns that epoch, which is also in the names of the copier's connections.
+  uint64_t epoch() const { return epoch_of_scans_; }
   /// Returns the bytes that the server can still take, or nullopt if it has no maxmemory.
   std::optional<uint64_t> room();
+  /// Asks the server only once.
+  const SizeLimits& limits();
+  /// Throws if this key of `source` is a string that is too long for this server.
+  void require_fit(NodeConnection& source, uint32_t database, const keys::KeyFacts& facts);
+  /// Throws if the part has an element that is too long for this server.
+  void require_fit(const keys::Record& part);
 
  private:
   const MigrationSite& site_;
@@ -94,6 +103,7 @@ class NodeConnection {
   keys::Keyspace keyspace_;
   std::string run_id_;
   std::optional<std::string> events_;
+  std::optional<SizeLimits> limits_;
   uint64_t epoch_of_scans_ = 0;
 };
 
