@@ -6,7 +6,7 @@ import itertools
 import random
 
 import harness
-from harness import newer_redis, slow, wait_until
+from harness import newer_redis, slow, valkey, wait_until
 from harness.links import Links
 from harness.resp import Error, Resp
 from harness.threads import Background
@@ -124,6 +124,35 @@ class Events(MigrationTest):
             wait_until(lambda: client.ask("EXISTS", *(one[1] for one in writer.sent)) == 0, "all keys to expire")
         expired = {payload.decode() for channel, payload in listener.heard() if channel.endswith(b":expired")}
         self.assertEqual({one[1] for one in writer.sent} - expired, set())
+
+    def fields_expire(self, program, needs_background):
+        ((first,),) = self.nodes(1, options=(*ALL_EVENTS, "--enable-debug-command", "yes"), program=program)
+        ((second,),) = self.nodes(1, options=(*ALL_EVENTS, "--hz", "500"), program=program)
+        source = self.enterContext(Resp(first.address))
+        source.ask("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        (a,) = self.found_with_nodes([[first]], **self.PATIENT)
+        listener, client = Listener(self, a.proxy.address()), self.enterContext(Resp(a.proxy.address()))
+        keys = [b"h%d" % number for number in range(40)]
+        client.ask_all([("HSET", key, "a", 1, "b", 2) for key in keys])
+        client.ask_all([("HPEXPIRE", key, 1, "FIELDS", 1, "a") for key in keys])
+        with self.late_proxy(first):  # the fields of the copies expire in the pause at the latest
+            self.begin(a, "add", second.address)
+            if needs_background:
+                wait_until(lambda: "expired fields" in str(self.migration(a)), "the status to tell the reason", 60)
+                source.ask("DEBUG", "SET-ACTIVE-EXPIRE", 1)
+            self.assertEqual(self.wait_for_end(a)["state"], "done")
+        reads = [(read, key) for key in keys for read in ("HRANDFIELD", "HLEN")]
+        wait_until(lambda: set(client.ask_all(reads)) == {b"b", 1}, "all fields to expire")
+        expired = {payload for channel, payload in listener.heard() if channel.endswith(b":hexpired")}
+        self.assertEqual(set(keys) - expired, set())
+
+    @slow
+    def test_no_expiry_of_a_field_is_lost_if_the_target_notices_it_first(self):
+        self.fields_expire(newer_redis("7.4"), needs_background=False)
+
+    @slow
+    def test_the_cutover_waits_until_valkey_has_noticed_the_expiry_of_a_field(self):
+        self.fields_expire(valkey(), needs_background=True)
 
     def with_late_proxy(self, servers):
         """Returns a voter, a subscriber of a proxy that is cut off from it, and the links between them."""

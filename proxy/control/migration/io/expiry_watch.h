@@ -1,9 +1,10 @@
-// ExpiryWatch: keeps a migration from losing `expired` events. It blocks. Failures are thrown as
-// keys::Error.
+// ExpiryWatch: keeps a migration from losing `expired` and `hexpired` events. It blocks. Failures
+// are thrown as keys::Error.
 //
 // A server notices an expiry at some later time. If the copy goes before the cutover and the
 // original after it, neither server owns the key at its event. So the source must look at each key
 // that may have expired at the target. That makes the source notice the expiry.
+// Valkey notices the expiry of a field only in the background, so the runner must wait for that.
 #pragma once
 
 #include <cstddef>
@@ -28,13 +29,15 @@ class ExpiryWatch {
   void on_copied(std::span<const keys::KeyFacts> keys);
   /// Takes the names that have arrived, so that the targets need not hold them.
   void listen();
-  /// On return, the sources have looked at each key whose copy has expired before the call.
-  void catch_up();
+  /// Returns true if the sources have noticed each expiry that the targets have noticed before the
+  /// call. It waits for them until `deadline`.
+  bool catch_up(base::Instant deadline = {});
   /// Returns true if a copy has changed since catch_up(), at a target that is also a source.
   bool has_changes_at_sources();
 
  private:
-  void look_at_sources(size_t target, keys::ChangeFeed& feed);
+  /// The keys that a source still has to look at go back into the feed.
+  void look_at_sources(size_t target, keys::ChangeFeed& feed, base::Instant deadline = {});
 
   const MigrationSite& site_;
   NodeConnections& nodes_;

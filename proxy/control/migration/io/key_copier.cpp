@@ -323,7 +323,7 @@ void KeyCopier::copy_functions() {
   if (!sources_.empty()) copy_libraries(nodes_.at(sources_.begin()->first), nodes_);
 }
 
-void KeyCopier::hand_over_events(uint64_t epoch, base::Instant deadline) {
+bool KeyCopier::hand_over_events(uint64_t epoch, base::Instant deadline) {
   constexpr int kMaxTries = 4;
   const auto publish_at = [&](bool MigrationRoutes::Node::*role) {
     for (auto& [index, node] : nodes_) {
@@ -335,12 +335,17 @@ void KeyCopier::hand_over_events(uint64_t epoch, base::Instant deadline) {
     return !source.second.feed.is_empty();
   };
   for (int tries = 1;; ++tries) {
+    const base::Instant began = common::monotonic_now();
     publish_at(&MigrationRoutes::Node::gets_copies);
-    expiries_.catch_up();
+    // The cutover needs the rest of the time.
+    if (!expiries_.catch_up(deadline - (deadline - began) / 4)) return false;
     publish_at(&MigrationRoutes::Node::is_owner);
-    if (!expiries_.is_started() || tries == kMaxTries) return;
+    const base::Instant now = common::monotonic_now();
+    const bool has_time = now + 4 * (now - began) < deadline;
+    if (!expiries_.is_started() || tries == kMaxTries || !has_time) return true;
     // A key that has expired at its source since the round would expire again at its target.
-    if (std::ranges::none_of(sources_, has_changed) && !expiries_.has_changes_at_sources()) return;
+    if (std::ranges::none_of(sources_, has_changed) && !expiries_.has_changes_at_sources())
+      return true;
     copy_changes(deadline);
   }
 }

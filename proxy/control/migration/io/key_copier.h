@@ -47,8 +47,9 @@ class KeyCopier {
   /// began.
   std::optional<base::Problem> late_large_key();
   /// Publishes the markers behind which the next ring judges keyspace events. It may repeat the
-  /// round. REQUIRES: the last round of the pause `epoch` is done.
-  void hand_over_events(uint64_t epoch, base::Instant deadline);
+  /// round. REQUIRES: the last round of the pause `epoch` is done. Returns false if a source has
+  /// not noticed an expiry in time.
+  bool hand_over_events(uint64_t epoch, base::Instant deadline);
   /// Follows the last round. REQUIRES: the proxies are fenced.
   void prepare_cutover();
   /// Leaves out a full server, which takes no library.

@@ -173,9 +173,11 @@ class Copier {
   CopierResult copy_last_changes(const CopierTask& task) {
     const base::Instant deadline = common::monotonic_now() + task.timeout;
     const base::Problem copied = keys_->copy_changes(deadline);
-    keys_->hand_over_events(task.epoch, deadline);
+    const bool has_all_events = keys_->hand_over_events(task.epoch, deadline);
     if (const auto late = keys_->late_large_key())
       return result_with(CopierResult::End::kNotYet, *late);
+    if (!has_all_events)
+      return {CopierResult::End::kNotYet, "a source has not removed the expired fields of a hash"};
     keys_->prepare_cutover();
     return result_with(CopierResult::End::kDone, copied);
   }
