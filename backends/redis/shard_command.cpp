@@ -4,10 +4,12 @@
 #include <string_view>
 #include <variant>
 
+#include "backends/redis/events/keyspace_event.h"
 #include "backends/redis/quorum/acceptor.h"
 #include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/failover/server_state.h"
+#include "consensus/ring/md5.h"
 
 namespace quorate::redis {
 namespace {
@@ -77,6 +79,10 @@ struct ActionWriter {
   void operator()(const failover::FailoverTo& action) const {
     if (own.port != 0) announce(own);
     log_in(acceptor::to_text(action.password));
+    // The server makes no event between the two commands. The attempt is named without its secret.
+    const uint32_t attempt = ring::md5(acceptor::to_text(action.password)).front();
+    commands.add(
+        {"PUBLISH", kEventChannel, std::string(kSwitchoverMarker) + std::to_string(attempt)});
     commands.add({"FAILOVER", "TO", other.host, std::to_string(other.port), "TIMEOUT",
                   std::to_string(action.timeout_ms)});
   }

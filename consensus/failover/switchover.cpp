@@ -27,6 +27,11 @@ bool can_take_over(const ShardServers& servers, const cluster::ShardReplica& rep
          can_become_primary(servers, replica, seen) && !refusal_for_promotion(seen);
 }
 
+/// Workers hold keyspace events in such a pause. The marker of FAILOVER would overtake them.
+bool is_paused(const cluster::Pool& pool) {
+  return pool.migration && pool.migration->state == cluster::MigrationState::kPaused;
+}
+
 }  // namespace
 
 void Switchover::consider(ShardServers& servers) {
@@ -112,7 +117,7 @@ void Switchover::send_commands(ShardServers& servers, const ServerState& primary
   if (!servers.is_done(shard.failover_target, attempt_.password_sent)) {
     attempt_.password_sent =
         servers.command(shard.failover_target, SetReplicaPassword{attempt_.password});
-  } else if (servers.now() - attempt_.began_at < kBeforeSwitchover) {
+  } else if (servers.now() - attempt_.began_at < kBeforeSwitchover || is_paused(servers.pool())) {
     servers.hurry(old, kBeforeSwitchover / 10);
   } else if (servers.clear(old)) {
     attempt_.failover_to_sent =

@@ -63,6 +63,8 @@ struct MovedClient {
   bool has_written = false;
   bool has_uncounted_write = false;
   bool is_raw = false;
+  bool hides_sets = false;
+  bool hides_misses = false;
   std::string user;  ///< empty if the session has no ClientDetails
   std::string name;
   std::string library_name;

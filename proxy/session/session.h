@@ -253,6 +253,8 @@ struct Session : link::Channel, SlowPathFlags {
   bool routes_keys = false;
   bool has_policies = false;           ///< `listener_pool` has key policies
   bool is_raw = false;                 ///< redis: after QUORATE RAW, replies have the stored values
+  bool hides_sets = false;             ///< redis: after QUORATE HIDE set; see OwnEventFilter
+  bool hides_misses = false;           ///< redis: after QUORATE HIDE keymiss
   bool dead = false;                   ///< about to be closed; receives no more output
   bool is_canary = false;              ///< the connection belongs to a drill, and is no real client
   bool at_sentinel_port = false;       ///< such a client is never `authenticated`
@@ -375,7 +377,9 @@ struct Session : link::Channel, SlowPathFlags {
            in_subscriber_mode() || reads_replicas || is_canary;
   }
   /// Recomputes `restricted`. Must be called whenever one of its inputs changes.
-  void restrict_commands() { restricted = needs_checks() || routes_keys || has_policies; }
+  void restrict_commands() {
+    restricted = needs_checks() || routes_keys || has_policies || hides_misses;
+  }
   /// Takes all access to data from a new client of sentinel_listen.
   void limit_to_sentinel() {
     at_sentinel_port = true;

@@ -16,17 +16,34 @@ namespace {
 
 constexpr std::string_view kMarkerInPause = ":paused";
 
-/// OBJECT makes no event of a miss. In place of a missing key, the command reads a reserved one.
-/// ARGV[1] is the position of the key, and the command follows. Lua rounds the latest expiries up
-/// to 2^63, which the server would send as a negative number.
-constexpr std::string_view kReadWithoutMiss =
-    "local at=table.remove(ARGV,1)+1 "
-    "if not redis.pcall('OBJECT','REFCOUNT',KEYS[1]) then ARGV[at]='~q:0' end "
+constexpr std::string_view kBeginOfOwn = "own:";
+
+/// Runs the command in ARGV. Lua rounds the latest expiries up to 2^63, which the server would send
+/// as a negative number.
+constexpr std::string_view kRunCommand =
     "local reply=redis.pcall(unpack(ARGV)) "
     "return reply==2^63 and 2^63-1024 or reply";
+/// OBJECT makes no event of a miss.
+constexpr std::string_view kHasKey = "redis.pcall('OBJECT','REFCOUNT',KEYS[1])";
+
+/// Returns a script that runs `body` between two markers, also if it fails.
+std::string between_markers(std::string_view body) {
+  const std::string publish = "redis.call('PUBLISH','" + std::string(kEventChannel) + "',";
+  return publish + "'" + std::string(kBeginOfOwn) +
+         "'..KEYS[1]) local ok,reply=pcall(function(...) " + std::string(body) + "\nend) " +
+         publish + "'end') if ok or type(reply)=='table' then return reply end return {err=reply}";
+}
+
+std::string command_of(std::vector<std::string_view> start,
+                       std::span<const std::string_view> rest) {
+  start.insert(start.end(), rest.begin(), rest.end());
+  std::string out;
+  wire::append_command(out, start);
+  return out;
+}
 
 /// Returns the position of the key, or 0 unless the command only reads one key, and may miss it.
-size_t key_that_may_miss(const std::vector<std::string_view>& words) {
+size_t key_that_may_miss(std::span<const std::string_view> words) {
   using enum wire::RedisCommand;
   if (words.size() > 1 && words.front() == "HPEXPIRETIME") return 1;  // newer than the table
   const wire::CommandLookup found = wire::look_up_command(words);
@@ -101,18 +118,48 @@ std::string event_marker_channel(std::string_view pool) {
 }
 
 std::string without_key_misses(std::string_view requests) {
+  // ARGV[1] is the position of the key. In place of a missing key, the command reads a reserved
+  // one.
+  const std::string script = "local at=table.remove(ARGV,1)+1 if not " + std::string(kHasKey) +
+                             " then ARGV[at]='~q:0' end " + std::string(kRunCommand);
   std::string out;
   std::vector<std::string_view> words;
   for (wire::RespCursor cursor(requests); read_words(cursor, words); requests = cursor.rest()) {
     if (const size_t key = key_that_may_miss(words)) {
-      const std::string position = std::to_string(key);
-      words.insert(words.begin(), {"EVAL", kReadWithoutMiss, "1", words[key], position});
-      wire::append_command(out, words);
+      out += command_of({"EVAL", script, "1", words[key], std::to_string(key)}, words);
     } else {
       out.append(requests.substr(0, requests.size() - cursor.rest().size()));
     }
   }
   return out.append(requests);
+}
+
+std::string marked_write(std::span<const std::string_view> words) {
+  return command_of({"EVAL", between_markers(kRunCommand), "1", words[1]}, words);
+}
+
+std::string marked_script(std::span<const std::string_view> words) {
+  return command_of({"EVAL", between_markers(words[1])}, words.subspan(2));
+}
+
+std::optional<std::string> marked_read(std::span<const std::string_view> words) {
+  const size_t key = key_that_may_miss(words);
+  if (key == 0) return std::nullopt;
+  const std::string script = "if tonumber(" + std::string(kHasKey) + ") then " +
+                             std::string(kRunCommand) + " end " + between_markers(kRunCommand);
+  return command_of({"EVAL", script, "1", words[key]}, words);
+}
+
+void OwnEvents::on_marker(std::string_view text) {
+  key_.reset();
+  if (text.starts_with(kBeginOfOwn)) key_ = text.substr(kBeginOfOwn.size());
+}
+
+bool OwnEvents::is_own(const KeyspaceEvent& event) {
+  constexpr auto kNames =
+      std::to_array<std::string_view>({"set", "overwritten", "hset", "hexpire", "keymiss"});
+  if (key_ != event.key) key_.reset();  // a client's script can forge a marker that has no end
+  return key_ && std::ranges::count(kNames, event.name) != 0;
 }
 
 }  // namespace quorate::redis

@@ -39,6 +39,7 @@ class Backup {
     // would have to decode a hash of any size.
     pool_.endpoint.is_raw = saves_stored_values() || !pool_.policies.lease_prefixes.empty() ||
                             (!pool_.policies.compress.empty() && !pool_.endpoint.is_memcached);
+    if (const auto warning = hide_own_events(pool_, retry_policy_)) progress_.note(*warning);
     begin_archive();
   }
 

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "backends/codec/value_codec.h"
+#include "backends/redis/events/keyspace_event.h"
 #include "consensus/cluster/consistency.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/backup/key_types.h"
@@ -78,6 +79,36 @@ PoolAccess open_pool(const Options& options, RetryPolicy& retry_policy) {
       "pool {} listens on {}, but from here that is not the proxy; run the command on the proxy's "
       "machine",
       pool.name, pool.endpoint.address.text()));
+}
+
+std::optional<std::string> hide_own_events(PoolAccess& pool, RetryPolicy& retry_policy,
+                                           const std::optional<std::string>& listed_prefix) {
+  if (pool.endpoint.is_memcached || pool.endpoint.is_quorum) return std::nullopt;
+  const wire::RespTree reply =
+      Keyspace(pool.endpoint, retry_policy).ask(0, {"CONFIG", "GET", redis::kEventSetting});
+  const wire::RespTree* setting = reply.find(redis::kEventSetting);
+  // The reply comes from a server of the entrance.
+  if (setting != nullptr && !redis::makes_events(setting->text) && pool.entrance == pool.name)
+    return std::nullopt;
+  keys::Endpoint hiding = pool.endpoint;
+  if (listed_prefix) hiding.hidden_events.emplace_back("set");
+  if (setting != nullptr && redis::makes_miss_events(setting->text))
+    hiding.hidden_events.emplace_back("keymiss");
+  if (hiding.hidden_events.empty()) return std::nullopt;
+  const std::string key = trial_key(listed_prefix.value_or(""));
+  try {
+    Keyspace(hiding, retry_policy)
+        .require(0, listed_prefix ? Words{"SET", key, "", "XX", "KEEPTTL"} : Words{"TYPE", key});
+  } catch (const Error& error) {
+    return fmt::format("warning: subscribers may get keyspace events of this command: {}",
+                       error.what());
+  }
+  pool.endpoint = std::move(hiding);
+  return std::nullopt;
+}
+
+std::string trial_key(const std::string& prefix) {
+  return prefix + "quorate" + std::string(redis::kTrialSuffix);
 }
 
 void require_all_backends(const PoolAccess& pool) {

@@ -12,6 +12,13 @@ namespace quorate::backup {
 /// require_all_backends() holds.
 PoolAccess open_pool(const Options& options, RetryPolicy& retry_policy);
 
+/// Makes the later connections to the pool hide their keyspace events. `listed_prefix` is set if
+/// they rewrite values. Returns a warning if subscribers may get such events.
+std::optional<std::string> hide_own_events(PoolAccess& pool, RetryPolicy& retry_policy,
+                                           const std::optional<std::string>& listed_prefix = {});
+/// Returns a key that begins with `prefix`, and that nobody uses.
+std::string trial_key(const std::string& prefix);
+
 /// Other backends may own the keys of an ejected one. Then a listing lacks its keys without an
 /// error, and a key that is written is lost when the backend returns.
 void require_all_backends(const PoolAccess& pool);

@@ -162,6 +162,8 @@ class Reencryption {
       failures_.push_back({printable(key), database_, reason});
     };
     pool_.endpoint.is_raw = true;
+    const auto warning = hide_own_events(pool_, retry_policy_, policies().prefixes.front().prefix);
+    if (warning && is_first) progress_.note(*warning);
     keys::Rewriter rewriter(pool_.endpoint, policies(), pool_.reads_replicas,
                             pool_.policies.compress_hashes, retry_policy_, on_failure);
     if (!is_first) rewriter.stop_compressing();

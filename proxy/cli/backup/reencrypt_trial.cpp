@@ -15,8 +15,6 @@ namespace quorate::backup {
 
 namespace {
 
-constexpr const char* kTrialKey = "quorate-trial";  // follows a prefix, which may be empty
-
 /// Returns false only if a short scan has seen all keys.
 bool may_have_hashes(Keyspace& pool, const std::vector<std::string>& prefixes) {
   int pages_left = 1000;
@@ -38,7 +36,7 @@ bool may_have_hashes(Keyspace& pool, const std::vector<std::string>& prefixes) {
 
 void try_rights_for_hashes(Keyspace& pool, const std::vector<std::string>& prefixes) {
   if (prefixes.empty()) return;
-  const std::string key = prefixes.front() + kTrialKey;
+  const std::string key = trial_key(prefixes.front());
   for (const Words& command : {Words{"HSCAN", key, "0"},
                                Words{"EVAL", std::string(redis::kReplaceFields), "1", key, "0"}}) {
     if (pool.ask(0, command).is_error("NOPERM") && may_have_hashes(pool, prefixes))
@@ -58,7 +56,7 @@ void try_rights(keys::Server& pool, const std::vector<std::string>& prefixes) {
   attempt({"MULTI"});
   attempt({"EXEC"});
   for (const std::string& prefix : prefixes) {
-    const std::string key = prefix + kTrialKey;
+    const std::string key = trial_key(prefix);
     for (const Words& command : std::vector<Words>{{"GETRANGE", key, "0", "0"},
                                                    {"STRLEN", key},
                                                    {"WATCH", key},
@@ -108,7 +106,9 @@ std::optional<std::string> refusal_for_reencrypt(const Options& options,
       server.connection();
       if (!is_whole || pool.endpoint.is_memcached) return;
       try_rights(server, prefixes);
-      Keyspace keyspace(pool.endpoint, retry_policy);
+      PoolAccess hiding = pool;
+      hide_own_events(hiding, retry_policy);
+      Keyspace keyspace(hiding.endpoint, retry_policy);
       try_rights_for_hashes(keyspace, prefixes);
       if (check) check_types(keyspace, prefixes, check);
     });

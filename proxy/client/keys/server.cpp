@@ -146,6 +146,8 @@ void Server::connect() {
   }
   if (endpoint_.is_no_touch) exchange(wire::encode_command({client_command(), "NO-TOUCH", "ON"}));
   if (endpoint_.is_raw) ask_for_stored_values();
+  for (const std::string& event : endpoint_.hidden_events)
+    require(exchange(wire::encode_command({"QUORATE", "HIDE", event})), "QUORATE HIDE");
   if (!endpoint_.run_id.empty()) {
     const RespTree info = require(exchange(wire::encode_command({"INFO", "server"})), "INFO");
     if (info_field(info.text, "run_id") != endpoint_.run_id) {

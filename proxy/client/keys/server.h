@@ -80,6 +80,7 @@ struct Endpoint {
   /// Reads do not count as uses of a key, if the server has CLIENT NO-TOUCH (Redis 7.2).
   bool is_no_touch = false;
   bool hides_misses = false;  ///< the read of a missing key makes no `keymiss` event
+  Words hidden_events{};      ///< each connection to a pool begins with QUORATE HIDE for these
   std::string connection_name{};
   std::string client_command = "CLIENT";  ///< differs after `rename-command`
   std::shared_ptr<Canceller> canceller{};

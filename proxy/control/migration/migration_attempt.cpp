@@ -138,6 +138,12 @@ MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& ma
     show_save({}, {});
     if (begins_with(steps_, CopierStep::kSave)) steps_.pop_front();
   }
+  const auto is_switching_over = [](const cluster::Shard& shard) {
+    return shard.failover_target != cluster::BackendSerial{};
+  };
+  // Workers hold keyspace events in a pause. The marker of a switchover would overtake them.
+  if (begins_with(steps_, Proposal::kPause) && std::ranges::any_of(pool.shards, is_switching_over))
+    steps_ = {Wait{kBetweenRounds}};
   if (steps_.empty()) {
     steps_ = {CopierStep::kAwaitReplicas, CopierStep::kCopyChanges};
     list_savers(map);

@@ -20,6 +20,8 @@ constexpr link::Selection kSentinelLogin = 1U << 29;
 constexpr link::Selection kProxiedClient = 1U << 28;
 constexpr link::Selection kAtSentinelPort = 1U << 27;
 constexpr link::Selection kHasState = 1U << 26;
+constexpr link::Selection kHidesSets = 1U << 25;
+constexpr link::Selection kHidesMisses = 1U << 24;
 
 struct UpgradeFormat {
   static void fields(auto& /*io*/, Is<ErrorOutput> auto& /*m*/) {}
@@ -71,7 +73,8 @@ struct UpgradeFormat {
     link::Selection selection =
         m.selection | (m.is_raw ? kRawClient : 0) | (m.has_sentinel_login ? kSentinelLogin : 0) |
         (m.at_sentinel_port ? kAtSentinelPort : 0) | (m.peer.ip_bytes != 0 ? kProxiedClient : 0) |
-        (m.has_state() ? kHasState : 0);
+        (m.has_state() ? kHasState : 0) | (m.hides_sets ? kHidesSets : 0) |
+        (m.hides_misses ? kHidesMisses : 0);
     io(selection, m.failed_logins, m.flavor_known, m.authenticated, m.replies_off,
        m.skip_next_reply, m.has_written, m.has_uncounted_write, m.user, m.name, m.library_name,
        m.library_version, m.no_evict, m.follows_redirects, m.unread, m.tls);
@@ -90,10 +93,12 @@ struct UpgradeFormat {
       if (tracks) io.assign(m.tracking, tracking);
     }
     io.assign(m.selection, selection & ~(kRawClient | kSentinelLogin | kProxiedClient |
-                                         kAtSentinelPort | kHasState));
+                                         kAtSentinelPort | kHasState | kHidesSets | kHidesMisses));
     io.assign(m.has_sentinel_login, (selection & kSentinelLogin) != 0);
     io.assign(m.at_sentinel_port, (selection & kAtSentinelPort) != 0);
     io.assign(m.is_raw, (selection & kRawClient) != 0);
+    io.assign(m.hides_sets, (selection & kHidesSets) != 0);
+    io.assign(m.hides_misses, (selection & kHidesMisses) != 0);
     io.require((link::with_database(m.selection, 0) & ~(link::kNoTouch | link::kImportSource)) ==
                0);
     io.require(link::database_of(m.selection) < link::kOpenDatabase);

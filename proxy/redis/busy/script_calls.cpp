@@ -5,6 +5,7 @@
 #include <charconv>
 #include <utility>
 
+#include "backends/redis/field_script.h"
 #include "backends/redis/lease_script.h"
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/fields.h"
@@ -80,6 +81,12 @@ Caller caller_in(std::string_view body) {
 std::string with_name(std::string wrapper, std::string_view name) {
   wrapper.append(kNameComment).append(name);
   return wrapper;
+}
+
+bool is_field_script(std::string_view code) {
+  return code.starts_with(kReplaceFields) &&
+         (code == kReplaceFields ||
+          code == with_name(std::string(kReplaceFields), relay::script_name(kReplaceFields)));
 }
 
 std::string name_of_body(std::string_view body) {

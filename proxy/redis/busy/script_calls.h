@@ -20,6 +20,8 @@ namespace quorate::redis {
 
 /// Returns `wrapper` with a comment that gives it `name`, the name of the client's script.
 std::string with_name(std::string wrapper, std::string_view name);
+/// Returns true for kReplaceFields, also with such a comment.
+bool is_field_script(std::string_view code);
 /// Returns the name in such a comment, or else the script's own name.
 std::string name_of_body(std::string_view body);
 /// Returns true if the client's own script ends with such a comment. It could get another script

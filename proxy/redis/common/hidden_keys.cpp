@@ -284,7 +284,8 @@ bool remove_hidden_keys(const PoolPlan& pool, std::string_view keys, std::string
 }
 
 bool is_event_of_hidden_key(const PoolPlan& pool, const KeyspaceEvent& event) {
-  if (!event.key.starts_with(cluster::kReservedKeyPrefix)) return false;
+  if (!event.key.starts_with(cluster::kReservedKeyPrefix))
+    return event.name == "keymiss" && event.key.ends_with(kTrialSuffix);
   // Handshakes and probes also look for keys that the pool does not use.
   return pool.is_clustered || event.name == "keymiss" || relay::has_hidden_prefix(event.key) ||
          (relay::is_hidden_key(pool, event.key) && event.database == 0);

@@ -128,7 +128,7 @@ DispatchResult ConnectionCommands::reset(Session& session) {
   session.end_transaction();
   session.database = 0;
   session.replies_off = false;
-  session.is_raw = false;
+  session.is_raw = session.hides_sets = session.hides_misses = false;
   if (session.details != nullptr) {  // the client's library stays the same
     *session.details = {.library_name = session.details->library_name,
                         .library_version = session.details->library_version,

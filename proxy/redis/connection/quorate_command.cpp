@@ -5,6 +5,7 @@
 #include <chrono>
 #include <vector>
 
+#include "backends/redis/events/keyspace_event.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/replica_table.h"
@@ -32,6 +33,13 @@ DispatchResult QuorateCommand::run(Session& session, Arguments arguments) {
                  arguments[2], is_resp3(session));
   } else if (arguments.size() == 2 && base::equal_ignoring_case(arguments[1], "RAW")) {
     session.is_raw = true;
+    return replies_.ok(session);
+  } else if (arguments.size() == 3 && base::equal_ignoring_case(arguments[1], "HIDE") &&
+             (arguments[2] == "set" || arguments[2] == "keymiss")) {
+    if (relay_.pools.plan().cluster_version < kClusterVersionOfEventChannel)
+      return replies_.refuse(session, "ERR the cluster has a proxy that is too old for this");
+    (arguments[2] == "set" ? session.hides_sets : session.hides_misses) = true;
+    session.restrict_commands();
     return replies_.ok(session);
   } else {
     return replies_.refuse(

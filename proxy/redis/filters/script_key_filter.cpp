@@ -124,7 +124,7 @@ ScriptKeyFilter::Script ScriptKeyFilter::examine(const Command& command, std::st
   script.name = by_name ? base::lower(command.arguments[1]) : name_of_body(text);
   const std::string_view code = behind_guard(scripts_.guard_of(session), text);
   const ScriptAnalysis analysis = analyze_script(code);
-  if (analysis.uses_only_keys) return script;
+  if (analysis.uses_only_keys || is_field_script(code)) return script;
 
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   PlacementRules rules;

@@ -24,10 +24,8 @@ void FeedMerger::adopt(const Config& config) {
   const bool has_missed_view = is_new_term && config_.view != 0 &&
                                config.since != config_.view + 1 &&
                                !mutated(MessageMutation::kIgnoreMissedViews);
-  if (config.on_promotion != nullptr && config.primary != config_.primary &&
-      is_source(config_.primary) && is_source(config.primary)) {
-    config.on_promotion(find(config_.primary)->queue, find(config.primary)->queue);
-  }
+  if (config.primary != config_.primary && is_source(config_.primary) && has(config.primary))
+    hand_over(config);
   remove_if([&](const Feed& feed) {
     if (feed.server == config.primary) return has_missed_view;
     if (is_new_term) return !mutated(MessageMutation::kFormerSourcesStay);
@@ -38,6 +36,19 @@ void FeedMerger::adopt(const Config& config) {
     sources_.front().queue = {};
   config_ = config;
   config_.awaited = {};
+}
+
+// Before a marker that both servers have, the former primary's messages count.
+void FeedMerger::hand_over(const Config& config) {
+  remove_if([&](const Feed& feed) {
+    return feed.server != config_.primary && feed.server != config.primary;
+  });
+  for (Marker marker = common_marker(); marker != 0; marker = common_marker()) {
+    advance_to_marker();
+    if (!pass(marker)) break;
+  }
+  if (config.on_promotion != nullptr && is_source(config.primary))
+    config.on_promotion(find(config_.primary)->queue, find(config.primary)->queue);
 }
 
 void FeedMerger::start() {

@@ -1,5 +1,5 @@
-// FeedMerger: makes one sequence of messages from one worker's feeds at the servers of a shard with
-// consistency "all". docs/internals/messages.md has the argument. Pure; ShardFeeds calls it.
+// FeedMerger: makes one sequence of messages from one worker's feeds at the servers of a shard.
+// docs/internals/messages.md has the argument. Pure; ShardFeeds calls it.
 //
 //   primary   a b c │7│ d e     A message leaves when it is the next one of every source (a).
 //   replica   a c b │7│ d       Sources that differ meet again at a marker (7), which the worker
@@ -86,6 +86,7 @@ class FeedMerger {
 
   Feed* find(cluster::BackendId server);
   void remove_if(auto is_gone);
+  void hand_over(const Config& config);
   std::optional<std::string_view> pop_common_message();
   /// Returns the first marker that all sources have, or 0.
   Marker common_marker();

@@ -9,6 +9,7 @@
 #include "proxy/redis/filters/flush_filter.h"
 #include "proxy/redis/filters/guarded_scripts.h"
 #include "proxy/redis/filters/library_filter.h"
+#include "proxy/redis/filters/own_event_filter.h"
 #include "proxy/redis/filters/prefix_router.h"
 #include "proxy/redis/filters/reserved_key_filter.h"
 #include "proxy/redis/filters/shard_guard.h"
@@ -57,13 +58,14 @@ struct Filters {
   LeaseWaits lease_waits{relay, shared.invalidations};
   LeaseFilter lease_filter{
       {relay, shared.replies, shared.databases, cross_pool_commands, lease_waits}};
+  OwnEventFilter own_event_filter{data.scripts};
   FilterChain listener_chain{
       relay,
       {&rename_filter, &byzantine_gate, &delete_filter, &write_filter, &exec_hooks, &codec_filter,
        &prefix_router, &guarded_scripts, &data.script_key_filter, &library_filter}};
   FilterChain pool_chain{relay,
                          {&shard_guard, &flush_filter, &reserved_key_filter, &slot_redirects,
-                          &near_cache, &lease_filter}};
+                          &near_cache, &lease_filter, &own_event_filter}};
 };
 
 }  // namespace quorate::redis

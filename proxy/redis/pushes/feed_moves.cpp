@@ -30,10 +30,9 @@ void FeedMoves::begin(link::Backend& former, bool is_planned) {
     is_planned = is_planned && overtaken.is_complete();
     end(overtaken);
   }
-  if (!has_open_feed(former)) return events_.end(former);
+  if (!has_open_feed(former)) return;
   if (is_planned) feeds_.revive(new_primary);
   if (!is_planned || !has_open_feed(new_primary)) {
-    events_.end(former);
     relay_.closer.give_up(former.feed());
     return fan_out_.close_affected_subscribers(former);
   }
@@ -49,9 +48,8 @@ void FeedMoves::begin(link::Backend& former, bool is_planned) {
 }
 
 bool FeedMoves::any_in(uint32_t pool) const {
-  return events_.any_in(pool) || std::ranges::any_of(moves_, [pool](const Move& move) {
-           return move.former->pool() == pool;
-         });
+  return std::ranges::any_of(moves_,
+                             [pool](const Move& move) { return move.former->pool() == pool; });
 }
 
 void FeedMoves::on_answered() {
@@ -68,15 +66,12 @@ bool FeedMoves::judge(const link::Backend& backend, const FeedMessage& message) 
   const auto move = std::ranges::find_if(moves_, [&](const Move& one) {
     return one.former == &backend || one.new_primary == &backend;
   });
-  if (move == moves_.end()) return events_.takes(backend, message);
+  if (move == moves_.end()) return false;
   const bool is_former = move->former == &backend;
-  if (message.topic != move->channel) {
-    if (is_former) return move->former_has_mark || events_.takes(backend, message);
-    return events_.takes(backend, message) || !move->is_complete();
-  }
+  if (message.topic != move->channel)
+    return is_former ? move->former_has_mark : !move->is_complete();
   (is_former ? move->former_has_mark : move->new_primary_has_mark) = true;
   if (move->is_complete()) {
-    events_.end(*move->former);
     move->deadline = relay_.turn.now();  // a link cannot be closed while it is being read
     relay_.turn.wake_at(move->deadline);
   } else if (!is_former) {
@@ -96,7 +91,6 @@ void FeedMoves::on_feed_lost(const link::Backend& backend) {
 }
 
 void FeedMoves::on_time() {
-  events_.on_time();
   for (Move& move : std::exchange(moves_, {})) {
     if (move.deadline <= relay_.turn.now()) {
       end(move);
@@ -108,7 +102,6 @@ void FeedMoves::on_time() {
 }
 
 void FeedMoves::end(const Move& move) {
-  events_.end(*move.former);
   relay_.closer.give_up(move.former->feed());
   if (!move.is_complete()) fan_out_.close_affected_subscribers(*move.former);
   if (!has_open_feed(*move.new_primary)) return;

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "proxy/redis/pushes/fan_out.h"
-#include "proxy/redis/pushes/switchover_events.h"
+#include "proxy/redis/pushes/feed_message.h"
 
 namespace quorate::redis {
 
@@ -26,17 +26,16 @@ class Feeds;
 
 class FeedMoves {
  public:
-  FeedMoves(Core& relay, Topics& topics, Feeds& feeds, FanOut& fan_out)
-      : relay_(relay), feeds_(feeds), fan_out_(fan_out), events_(relay, topics, feeds, fan_out) {}
+  FeedMoves(Core& relay, Feeds& feeds, FanOut& fan_out)
+      : relay_(relay), feeds_(feeds), fan_out_(fan_out) {}
 
   void begin(link::Backend& former, bool is_planned);
   /// Returns true if a feed of the pool moves. The former primary would lack a new subscription.
   bool any_in(uint32_t pool) const;
   /// Returns true if a message of this backend's feed must not be delivered now.
   bool takes(const link::Backend& backend, const FeedMessage& message) {
-    return (!moves_.empty() || events_.any()) && judge(backend, message);
+    return !moves_.empty() && judge(backend, message);
   }
-  void on_plan() { events_.on_plan(); }
   /// Publishes the marks of the moves whose subscriptions are all confirmed.
   void on_answered();
   void on_feed_lost(const link::Backend& backend);
@@ -62,7 +61,6 @@ class FeedMoves {
   Core& relay_;
   Feeds& feeds_;
   FanOut& fan_out_;
-  SwitchoverEvents events_;
   std::vector<Move> moves_;
 };
 

@@ -20,9 +20,13 @@ constexpr std::array<std::string_view, session::kTopicKinds> kSubscribe = {
 constexpr std::array<std::string_view, session::kTopicKinds> kUnsubscribe = {
     "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE"};
 
-/// A quorum pool goes on without a feed that has not answered for this long.
+/// Commands do not wait longer for a standby, or for a minority of a quorum pool.
 constexpr base::Duration kSilentFeed = std::chrono::milliseconds(500);
 constexpr base::Duration kLookAtHeldMessages = std::chrono::milliseconds(20);
+
+bool is_own_channel(const PoolPlan& pool, std::string_view channel) {
+  return pool.is_ack_channel(channel) || channel == kEventChannel;
+}
 
 }  // namespace
 
@@ -30,7 +34,7 @@ constexpr base::Duration kLookAtHeldMessages = std::chrono::milliseconds(20);
 
 OrWait<Feeds::Verdict> Feeds::subscribe(Session& session, std::string& refusal) {
   const PoolPlan& pool = *relay_.pools[session.listener_pool].plan;
-  if (moves_.any_in(session.listener_pool)) {
+  if (moves_.any_in(session.listener_pool) || !prepare_for_events(session)) {
     relay_.primaries.resume_soon();
     return Wait::kPrimary;
   }
@@ -70,7 +74,25 @@ OrWait<Feeds::Verdict> Feeds::subscribe(Session& session, std::string& refusal) 
   return Verdict::kReady;
 }
 
+bool Feeds::prepare_for_events(const Session& session) {
+  const PoolPlan& pool = *relay_.pools[session.listener_pool].plan;
+  const auto is_for_events = [this](uint32_t number) { return may_bring_events(topics_[number]); };
+  if (pool.is_quorum() || pools_with_events_.contains(pool.id) ||
+      std::ranges::none_of(session.subscriber->wanted, is_for_events)) {
+    return true;
+  }
+  // The feeds may have missed its marker.
+  for (const relay::ShardPlan& shard : pool.shards) {
+    if (shard.is_switching_over && relay_.primaries.holds_commands(relay_.backends[shard.primary]))
+      return false;
+  }
+  pools_with_events_.insert(pool.id);
+  shards_.on_plan();
+  return true;
+}
+
 OrWait<Feeds::Verdict> Feeds::judge_closed_feed(const Topic& topic, const Backend& backend) {
+  if (shards_.is_standby(backend)) return Verdict::kReady;
   const bool is_home = has_home(relay_, topic, backend);
   if ((is_home || shards_.merges(backend)) && !relay_.primaries.has_other_primary(backend) &&
       relay_.primaries.waits_after_failure(backend)) {
@@ -174,7 +196,7 @@ bool Feeds::is_broadcast(uint32_t pool, std::string_view channel, const Backend&
 bool Feeds::belongs(const Topic& topic, const Backend& backend) const {
   PoolRuntime& pool = relay_.pools[topic.pool];
   // A client's UNSUBSCRIBE must not end the worker's own subscription.
-  if (topic.kind == TopicKind::kChannel && pool.plan->is_ack_channel(topic.name)) return false;
+  if (topic.kind == TopicKind::kChannel && is_own_channel(*pool.plan, topic.name)) return false;
   if (!pool.plan->by_slot || topic.kind != TopicKind::kShard) return true;
   return &relay_.backends.for_key(pool, topic.name) == &backend;
 }
@@ -217,8 +239,11 @@ bool Feeds::has_majority(uint32_t pool, auto counts) {
 }
 
 bool Feeds::is_skipped(const Backend& backend) {
-  return is_silent(backend) &&
-         has_majority(backend.pool(), [this](const Backend& other) { return !is_silent(other); });
+  const auto answers = [this](const Backend& other) { return !is_silent(other); };
+  if (answers(backend) || (!shards_.is_standby(backend) && !has_majority(backend.pool(), answers)))
+    return false;
+  feed_of(backend).skipped = feed_of(backend).asked;
+  return true;
 }
 
 void Feeds::revive(Backend& backend) {
@@ -227,6 +252,7 @@ void Feeds::revive(Backend& backend) {
   const bool was_open = backend.feed().state() != LinkState::kClosed;
   if (!open_feed(backend) || !was_open) return;
   Feed& feed = feed_of(backend);
+  subscribe_to_event_markers(backend, feed);  // the cluster version may have risen
   if (!feed.behind || feed.behind->first == TopicKind::kShard)
     feed.behind.emplace(TopicKind::kShard, "");
   catch_up(backend, feed);
@@ -250,7 +276,13 @@ void Feeds::catch_up(Backend& backend, Feed& feed) {
   shards_.on_progress(backend);
 }
 
+void Feeds::subscribe_to_event_markers(Backend& backend, Feed& feed) {
+  if (has_events(backend.pool()) && !std::exchange(feed.gets_event_markers, true))
+    send(backend, feed, {"SUBSCRIBE", kEventChannel});
+}
+
 void Feeds::send_subscribe(Backend& backend, Feed& feed, const Topic& topic) {
+  subscribe_to_event_markers(backend, feed);
   events_.before_subscribe(backend, topic);
   send(backend, feed, {kSubscribe[index_of(topic.kind)], topic.name});
   if (feed.subscribes.size() <= topic.number) feed.subscribes.resize(topic.number + 1);
@@ -305,9 +337,9 @@ void Feeds::on_backend_ready(Backend& backend, const link::Link& link) {
 }
 
 void Feeds::on_plan() {
+  std::erase_if(pools_with_events_, [this](auto pool) { return topics_.of_pool(pool).empty(); });
   shards_.on_plan();
   events_.on_plan();
-  moves_.on_plan();
   quorum_.run();
   relay_.backends.for_each([this](Backend& backend) {
     if (backend.available()) revive(backend);
@@ -416,14 +448,17 @@ void Feeds::on_message(const Backend& backend, const FeedMessage& message) {
   const std::string_view channel = message.channel;
   const bool is_event = message.kind != TopicKind::kShard && is_keyspace_channel(channel);
   if (message.kind != TopicKind::kShard) {
-    if (is_broadcast(backend.pool(), channel, backend)) return;
-    if (pool.is_ack_channel(channel)) {
+    if (is_own_channel(pool, channel)) {
       if (message.kind != TopicKind::kChannel) return;
+      if (channel == kEventChannel) feed_of(backend).own_events.on_marker(message.payload);
       events_.on_own_message(backend, channel, message.payload);
       return shards_.on_own_message(backend, channel, message.payload);
     }
+    if (is_broadcast(backend.pool(), channel, backend)) return;
   }
+  if (shards_.ignores(backend)) return;
   const auto event = is_event ? read_keyspace_event(channel, message.payload) : std::nullopt;
+  if (event && feed_of(backend).own_events.is_own(*event)) return;
   if (event && !events_.admits(backend, message, *event)) return;
   if (shards_.merges(backend)) return shards_.on_message(backend, message.bytes, is_event);
   const Topic* topic = topics_.find(backend.pool(), message.kind, message.topic);
@@ -434,8 +469,8 @@ void Feeds::on_message(const Backend& backend, const FeedMessage& message) {
 
 void Feeds::pass_on(const Backend& backend, std::string_view event, bool is_from_replica) {
   if (shards_.merges(backend)) return shards_.on_message(backend, event, true);
-  // A shard that has left the pool is not merged any more.
-  if (!is_from_replica || !backend.removed()) fan_out_.deliver(backend.pool(), event);
+  // A server that has left its shard, or the pool, is not merged any more.
+  if (!is_from_replica) fan_out_.deliver(backend.pool(), event);
 }
 
 void Feeds::on_answered(Feed& feed, Backend& backend, std::string_view error) {
@@ -454,6 +489,7 @@ void Feeds::on_answered(Feed& feed, Backend& backend, std::string_view error) {
   }
   moves_.on_answered();
   events_.on_answered(backend, feed.answered);
+  shards_.on_answered(backend, feed.answered);
   if (feed.answered != shards_.open_request(backend)) return;
   // A refused topic without subscribers gets none: see subscribe().
   const bool lacks_topic = std::ranges::any_of(feed.errors, [this](const auto& refused) {

@@ -23,6 +23,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -66,10 +67,12 @@ class Feeds final : public Receiver {
   /// Wait::kQuestion.
   bool await_removals(Session& session);
 
-  // For FeedMoves, KeyspaceEvents, ShardFeeds and SwitchoverEvents.
-  /// Returns false if the feed cannot be opened now.
-  bool open_feed(link::Backend& backend);
-  void on_message(const link::Backend& backend, const FeedMessage& message);
+  // For FeedMoves, KeyspaceEvents and ShardFeeds.
+  /// Returns true if the pool's feeds may bring keyspace events, and subscribe to kEventChannel.
+  bool has_events(uint32_t pool) const {
+    return pools_with_events_.contains(pool) &&
+           relay_.pools.plan().cluster_version >= kClusterVersionOfEventChannel;
+  }
   /// Opens the feed if the pool has subscribers, and subscribes to the topics that the feed lacks.
   void revive(link::Backend& backend);
   /// Returns the request's number. Sends a command about a channel of the proxy on an open feed.
@@ -91,6 +94,11 @@ class Feeds final : public Receiver {
   bool is_confirmed(const link::Backend& backend) {
     const Feed& feed = feed_of(backend);
     return feed.asked != 0 && feed.answered == feed.asked && !feed.behind;
+  }
+  /// Returns true if a SUBSCRIBE may have been answered that this backend has not confirmed.
+  bool lacks_topics(const link::Backend& backend) {
+    const Feed& feed = feed_of(backend);
+    return feed.answered < feed.skipped || feed.behind;
   }
 
   /// Sends PING or AUTH on an open feed. The reply is dropped, and has no time limit.
@@ -115,6 +123,7 @@ class Feeds final : public Receiver {
     uint64_t asked = 0;
     uint64_t answered = 0;
     uint64_t timed = 0;                    // the last request that has a time limit
+    uint64_t skipped = 0;                  // the last request for which a command has not waited
     base::Instant oldest{};                // start of the wait for the next reply
     base::Instant lost_at = base::kNever;  // end of the previous connection
     std::vector<uint64_t> subscribes;      // by topic: the number of its SUBSCRIBE, or 0
@@ -127,6 +136,8 @@ class Feeds final : public Receiver {
     std::string held;               // a message that arrives in pieces
     base::Reservation reservation;  // for the copies of `held`
     bool is_too_long = false;  // that message exceeds a subscriber's output limit, or max_memory
+    bool gets_event_markers = false;
+    OwnEvents own_events;
 
     uint64_t subscribe_of(uint32_t topic) const {
       return topic < subscribes.size() ? subscribes[topic] : 0;
@@ -137,6 +148,11 @@ class Feeds final : public Receiver {
     }
   };
 
+  /// Returns false if the session must wait, because a switchover is running.
+  bool prepare_for_events(const Session& session);
+  void subscribe_to_event_markers(link::Backend& backend, Feed& feed);
+  /// Returns false if the feed cannot be opened now.
+  bool open_feed(link::Backend& backend);
   bool is_broadcast(uint32_t pool, std::string_view channel, const link::Backend& from) const;
   bool belongs(const Topic& topic, const link::Backend& backend) const;
   /// Returns kReady if a SUBSCRIBE of the topic can do without this backend, whose feed is closed.
@@ -156,12 +172,14 @@ class Feeds final : public Receiver {
   bool await_confirmation(Session& session, const link::Backend& backend, const Topic& topic);
   void on_answered(Feed& feed, link::Backend& backend, std::string_view error);
   void on_feed_reply(Feed& feed, link::Backend& backend, std::string_view reply);
+  void on_message(const link::Backend& backend, const FeedMessage& message);
 
   Core& relay_;
   Topics& topics_;
   std::vector<std::unique_ptr<Feed>> feeds_;  // by backend
+  std::set<uint32_t> pools_with_events_;      // a pool stays until it has no topic
   FanOut fan_out_{relay_, topics_};
-  FeedMoves moves_{relay_, topics_, *this, fan_out_};
+  FeedMoves moves_{relay_, *this, fan_out_};
   ShardFeeds shards_{relay_, *this, fan_out_};
   KeyspaceEvents events_{relay_, *this, fan_out_};
   QuorumFeeds quorum_{relay_, fan_out_};

@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <ranges>
+#include <set>
 
 #include "consensus/base/text.h"
-#include "proxy/redis/pushes/expiry_events.h"
 #include "proxy/redis/pushes/feeds.h"
 
 namespace quorate::redis {
@@ -14,11 +15,31 @@ namespace {
 /// A silent primary is ejected after busy_timeout. Its failover gets this much more time.
 constexpr base::Duration kTimeForFailover = std::chrono::seconds(10);
 
-bool merges_feeds(const PoolPlan& pool) { return pool.consistency == cluster::Consistency::kAll; }
+/// A proxy with an old plan publishes at the former primary, which does not replicate that any
+/// more. Under "async" nobody sends such a message again, so it goes to the front of `promoted`.
+void keep_late_messages(MessageQueue& former, MessageQueue& promoted) {
+  former.forget_markers_below(UINT64_MAX);
+  promoted.forget_markers_below(UINT64_MAX);
+  MessageQueue rest = std::exchange(promoted, {});
+  std::vector<std::string_view> later;
+  while (rest.has_message()) later.push_back(rest.pop());
+  std::multiset<std::string_view> replicated(later.begin(), later.end());
+  while (former.has_message()) {
+    const FeedMessage message = *read_feed_message(former.pop());
+    if (replicated.extract(message.bytes).empty() && !is_keyspace_channel(message.channel))
+      promoted.push(message.bytes);
+  }
+  for (const std::string_view message : later) promoted.push(message);
+}
 
 }  // namespace
 
 // --- the plan ---
+
+bool ShardFeeds::merges_feeds(const PoolPlan& pool) const {
+  return pool.consistency == cluster::Consistency::kAll ||
+         (pool.consistency == cluster::Consistency::kAsync && feeds_.has_events(pool.id));
+}
 
 void ShardFeeds::on_plan() {
   auto former = std::exchange(shards_, {});
@@ -33,7 +54,7 @@ void ShardFeeds::on_plan() {
     for (const relay::ShardPlan& plan : pool->shards) {
       shards_.insert(former.extract({pool->id, plan.name}));
       Shard& shard = shards_[{pool->id, plan.name}];
-      adopt(shard, *pool, plan);
+      if (!awaits_handover(shard, plan)) adopt(shard, *pool, plan);
       for (const cluster::BackendId id : shard.servers) {
         servers_[id].shard = &shard;
         servers_by_pool_[pool->id].push_back(id);
@@ -51,10 +72,35 @@ void ShardFeeds::on_plan() {
   run();
 }
 
+bool ShardFeeds::awaits_handover(Shard& shard, const relay::ShardPlan& plan) {
+  if (shard.servers.empty() || shard.servers.front() == plan.primary) return false;
+  const cluster::BackendId former = shard.servers.front();
+  if (!feeds_.has_events(shard.pool) || !relay_.backends[former].available() ||
+      !shard.merger.is_source(former) || std::ranges::count(shard.servers, plan.primary) == 0) {
+    return false;
+  }
+  if (!shard.handover) ping_next(shard.handover.emplace(Handover{{former, plan.primary}}));
+  return !shard.handover->servers.empty();
+}
+
+void ShardFeeds::ping_next(Handover& handover) {
+  if (!handover.servers.empty()) {
+    link::Backend& backend = relay_.backends[handover.servers.front()];
+    if (backend.feed().state() != link::LinkState::kClosed) {
+      handover.ping = feeds_.send_ping(backend);
+      return;
+    }
+  }
+  handover.servers.clear();
+  relay_.turn.wake_at(relay_.turn.now());  // a link cannot be closed while it is being read
+}
+
 void ShardFeeds::adopt(Shard& shard, const PoolPlan& pool, const relay::ShardPlan& plan) {
   if (!shard.servers.empty() && shard.servers.front() != plan.primary)
     shard.lacks_primary_since = base::kNever;
   shard.pool = pool.id;
+  shard.has_standbys = pool.consistency != cluster::Consistency::kAll;
+  shard.handover.reset();
   shard.servers.clear();
   shard.servers.push_back(plan.primary);
   for (const cluster::BackendId replica : plan.awaited) {
@@ -67,7 +113,7 @@ void ShardFeeds::adopt(Shard& shard, const PoolPlan& pool, const relay::ShardPla
                       .awaited = std::span(shard.servers).subspan(1),
                       .max_bytes = fan_out_.max_waiting_bytes(pool.shards.size()),
                       .max_wait = shard.max_wait,
-                      .on_promotion = keep_expiry_events});
+                      .on_promotion = shard.has_standbys ? keep_late_messages : nullptr});
 }
 
 void ShardFeeds::end(Shard& shard, std::string_view name) {
@@ -88,6 +134,11 @@ const std::vector<cluster::BackendId>& ShardFeeds::servers_of(uint32_t pool) con
   return found != servers_by_pool_.end() ? found->second : relay_.pools[pool].plan->nodes;
 }
 
+bool ShardFeeds::is_standby(const link::Backend& backend) const {
+  const Shard* shard = shard_of(backend);
+  return shard != nullptr && shard->has_standbys && shard->servers.front() != backend.number();
+}
+
 bool ShardFeeds::has_source(const link::Backend& backend) const {
   return merges(backend) && shard_of(backend)->merger.has_source();
 }
@@ -100,14 +151,25 @@ void ShardFeeds::on_progress(const link::Backend& backend) {
 
 void ShardFeeds::on_confirmed(const link::Backend& backend, bool is_complete) {
   Server& server = servers_[backend.number()];
-  server.has_refused = !is_complete;
+  // An "async" shard without a replica needs no marker.
+  server.has_refused = !is_complete && (!server.shard->has_standbys || is_standby(backend));
   // A link cannot be closed while it is being read.
   if (server.has_refused) return relay_.turn.wake_at(relay_.turn.now());
   server.request = 0;
   server.gets_markers = true;
   FeedMerger& merger = server.shard->merger;
-  if (!merger.has(backend.number())) merger.join(backend.number(), last_marker_ + 1);
+  if (!merger.has(backend.number()) && !is_standby(backend))
+    merger.join(backend.number(), last_marker_ + 1);
   run(*server.shard);
+}
+
+void ShardFeeds::on_answered(const link::Backend& backend, uint64_t request) {
+  Shard* shard = shard_of(backend);
+  if (shard == nullptr || !shard->handover || shard->handover->ping != request) return;
+  auto& servers = shard->handover->servers;
+  if (servers.empty() || servers.front() != backend.number()) return;
+  servers.erase(servers.begin());
+  ping_next(*shard->handover);
 }
 
 void ShardFeeds::on_feed_lost(const link::Backend& backend) {
@@ -115,6 +177,8 @@ void ShardFeeds::on_feed_lost(const link::Backend& backend) {
   if (shard == nullptr) return;
   servers_[backend.number()] = {.shard = shard};
   shard->merger.remove(backend.number());
+  if (shard->handover && std::ranges::count(shard->handover->servers, backend.number()) != 0)
+    shard->handover->servers.clear();
   relay_.turn.wake_at(relay_.turn.now());  // the relay may be in the middle of adopting a plan
 }
 
@@ -128,10 +192,38 @@ void ShardFeeds::on_message(const link::Backend& backend, std::string_view messa
 void ShardFeeds::on_own_message(const link::Backend& backend, std::string_view channel,
                                 std::string_view text) {
   Shard* shard = shard_of(backend);
+  if (shard == nullptr) return;
+  if (channel == kEventChannel && text.starts_with(kSwitchoverMarker))
+    return on_switchover(*shard, backend, text);
   const auto marker = base::parse_integer<FeedMerger::Marker>(text);
-  if (shard == nullptr || channel != channel_ || !marker || *marker > last_marker_) return;
+  if (channel != channel_ || !marker || *marker > last_marker_) return;
   shard->merger.on_marker(backend.number(), *marker);
+  // The primary has replicated a later marker, so the switchover has failed.
+  if (is_standby(backend) && *marker > shard->switchover_marker) {
+    for (const cluster::BackendId id : std::span(shard->servers).subspan(1))
+      shard->merger.remove(id);
+  }
   run(*shard);
+}
+
+void ShardFeeds::on_switchover(Shard& shard, const link::Backend& backend, std::string_view text) {
+  constexpr size_t kMaxBytes = 32;  // a client's script can forge the marker
+  if (text.size() > kMaxBytes || !shard.merger.has_source()) return;
+  FeedMerger& merger = shard.merger;
+  if (shard.switchover != text) {
+    shard.switchover = text;
+    shard.switchover_marker = ++last_marker_;
+    const auto replicas = std::span(shard.servers).subspan(1);
+    for (const cluster::BackendId id : replicas) {
+      if (servers_[id].gets_markers && !merger.has(id)) merger.join(id, last_marker_);
+    }
+    // The primary's next events may be those of a replica, and no other feed would show that.
+    if (std::ranges::none_of(replicas, [&merger](auto id) { return merger.has(id); }))
+      fan_out_.close_keyspace_subscribers(shard.pool);
+  }
+  if (is_standby(backend) && feeds_.lacks_topics(backend)) merger.remove(backend.number());
+  merger.on_marker(backend.number(), shard.switchover_marker);
+  run(shard);
 }
 
 // --- the work after an event ---
@@ -141,7 +233,10 @@ void ShardFeeds::on_time() {
     if (servers_[id].has_refused)
       relay_.closer.drop(relay_.backends[id].feed(), relay::LinkLoss::kGreeting);
   }
-  run();
+  const bool has_ended_handover = std::ranges::any_of(shards_, [](const auto& entry) {
+    return entry.second.handover && entry.second.handover->servers.empty();
+  });
+  has_ended_handover ? on_plan() : run();
 }
 
 void ShardFeeds::run() {
@@ -169,6 +264,8 @@ void ShardFeeds::run(Shard& shard) {
 void ShardFeeds::report_gap(Shard& shard) {
   if (!shard.merger.take_gap()) return;
   shard.lacks_primary_since = base::kNever;
+  if (shard.has_standbys)
+    return fan_out_.close_affected_subscribers(relay_.backends[shard.servers.front()]);
   // A script may publish on any channel, in any shard that has keys.
   if (!relay_.pools[shard.pool].plan->is_off_ring(shard.servers.front()))
     fan_out_.close_all_subscribers(shard.pool);
@@ -178,7 +275,8 @@ void ShardFeeds::report_gap(Shard& shard) {
 void ShardFeeds::add_feeds(Shard& shard) {
   for (const cluster::BackendId id : shard.servers) {
     Server& server = servers_[id];
-    if (server.request != 0 || (server.gets_markers && shard.merger.has(id))) continue;
+    const bool is_in_place = shard.merger.has(id) || is_standby(relay_.backends[id]);
+    if (server.request != 0 || (server.gets_markers && is_in_place)) continue;
     if (!feeds_.has_sent_all(relay_.backends[id])) continue;
     if (channel_.empty())
       base::append_number(channel_.append(cluster::kAckChannelPrefix), relay_.random.next());
@@ -202,6 +300,7 @@ void ShardFeeds::watch_primary(Shard& shard) {
 
 void ShardFeeds::send_marker(Shard& shard) {
   const cluster::BackendId primary = shard.servers.front();
+  if (shard.handover) return;
   // The primary's feed would miss the marker. Its reply, or its timeout, runs the shard again.
   if (shard.merger.is_source(primary) && !servers_[primary].gets_markers) return;
   shard.merger.on_marker_sent(++last_marker_, relay_.turn.now());

@@ -1,12 +1,16 @@
 // ShardFeeds: the feeds of pools with consistency "all". A worker subscribes at the primary and at
 // each awaited replica, so its subscribers outlive any one of these servers.
 //
+// An "async" pool has these feeds while it has subscribers of keyspace events. Its replicas are
+// *standbys*: their messages count only from the marker of a switchover on.
+//
 // A FeedMerger for each shard decides. This class tells it about plans and feeds, publishes its
 // markers, and passes its messages on. Feeds opens the feeds, and is the only caller.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -29,6 +33,11 @@ class ShardFeeds {
   const std::vector<cluster::BackendId>& servers_of(uint32_t pool) const;
   /// Returns true if the messages of the backend's feed must go to on_message().
   bool merges(const link::Backend& backend) const { return shard_of(backend) != nullptr; }
+  bool is_standby(const link::Backend& backend) const;
+  /// Returns true for a standby outside a switchover.
+  bool ignores(const link::Backend& backend) const {
+    return is_standby(backend) && !shard_of(backend)->merger.has(backend.number());
+  }
   /// Returns true if the worker gets the messages of the backend's shard from any server.
   bool has_source(const link::Backend& backend) const;
   /// Returns the number of the feed's unanswered request for markers, or 0.
@@ -40,6 +49,8 @@ class ShardFeeds {
   void on_progress(const link::Backend& backend);
   /// The feed has the reply to open_request(). `is_complete` means that it has refused no topic.
   void on_confirmed(const link::Backend& backend, bool is_complete);
+  /// `request` is the number of the feed's last answered request.
+  void on_answered(const link::Backend& backend, uint64_t request);
   void on_feed_lost(const link::Backend& backend);
   /// `is_local` means that each server makes such messages itself. REQUIRES: merges(backend).
   void on_message(const link::Backend& backend, std::string_view message, bool is_local);
@@ -57,10 +68,20 @@ class ShardFeeds {
   bool await_joiners(Session& session);
 
  private:
+  /// The marker of a switchover is older than the plan with the new primary. So that plan waits for
+  /// a PING at the former primary, and then for one at the new primary.
+  struct Handover {
+    std::vector<cluster::BackendId> servers;  // these have not answered yet
+    uint64_t ping = 0;                        // at the first of them
+  };
   struct Shard {
     cluster::PoolId pool{};
     std::vector<cluster::BackendId> servers;  // the primary, and then the awaited replicas
+    bool has_standbys = false;
     FeedMerger merger;
+    std::string switchover;  // the text of the last such marker, and its number for `merger`
+    FeedMerger::Marker switchover_marker = 0;
+    std::optional<Handover> handover;
     base::Duration max_wait{};
     base::Instant lacks_primary_since = base::kNever;  // and has other sources
     std::vector<base::SlabId> waiters;
@@ -76,6 +97,11 @@ class ShardFeeds {
   Shard* shard_of(const link::Backend& backend) const {
     return backend.number() < servers_.size() ? servers_[backend.number()].shard : nullptr;
   }
+  bool merges_feeds(const PoolPlan& pool) const;
+  /// Returns true if the shard cannot adopt the plan yet.
+  bool awaits_handover(Shard& shard, const relay::ShardPlan& plan);
+  void ping_next(Handover& handover);
+  void on_switchover(Shard& shard, const link::Backend& backend, std::string_view text);
   void adopt(Shard& shard, const PoolPlan& pool, const relay::ShardPlan& plan);
   /// Ends a shard whose pool has another consistency now, or lacks the shard.
   void end(Shard& shard, std::string_view name);

@@ -82,7 +82,9 @@ MovedClient settings_of(Core& core, const Session& session) {
       .skip_next_reply = session.skip_next_reply,
       .has_written = session.has_written,
       .has_uncounted_write = session.has_uncounted_write || session.has_counted_no_copy,
-      .is_raw = session.is_raw};
+      .is_raw = session.is_raw,
+      .hides_sets = session.hides_sets,
+      .hides_misses = session.hides_misses};
   client.at_sentinel_port = session.at_sentinel_port;
   if (const session::ClientDetails* details = session.details.get()) {
     client.user = details->user;
@@ -298,6 +300,9 @@ bool import_session(Core& core, Session& session, const MovedClient& client) {
   session.has_written = client.has_written;
   session.has_uncounted_write = client.has_uncounted_write;
   session.is_raw = client.is_raw;
+  session.hides_sets = client.hides_sets;
+  session.hides_misses = client.hides_misses;
+  session.restrict_commands();
   session.last_write_slot = session.slots.next() - 1;
   if (!client.user.empty()) {
     session.own_details() = {.name = client.name,

@@ -293,6 +293,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.rollout.epoch = number();
   else if (name == "fencing")
     set_fencing(number());
+  else if (name == "cluster_version")
+    cluster_version_ = static_cast<cluster::ClusterVersion>(number());
   else if (name == "epoch")
     settings_.epoch = number();
   else if (name == "users")
@@ -397,7 +399,9 @@ void Stage::make_pool(std::string_view text) {
     settings_.migration.items = item_routes(settings_, backends);
   auto plan = simulation::make_plan(settings_, backends);
   if (replicas_ != nullptr) plan = replicas_->plan_from(*plan);
-  plan = rule_words_.add_to(*plan);
+  relay::ServingPlan with_version = *plan;
+  with_version.cluster_version = std::max(plan->cluster_version, cluster_version_);
+  plan = rule_words_.add_to(with_version);
   if (loop_ == nullptr) {
     loop_ = std::make_unique<simulation::RelayLoop>(1, std::move(plan));
     // The cluster's time in milliseconds is the time since the start of the case.

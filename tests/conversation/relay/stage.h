@@ -16,6 +16,7 @@
 //                                 states: copying, paused, cleaning, none
 //   pool redis A rollout=3 fencing=4    the epochs of a change of the policies, and of its fencing
 //   pool redis A sentinel=yes replica=E    discovery has found the replica E of A
+//   pool redis A cluster_version=4    the version that the cluster uses
 //   pool redis A reuses=1         the ids of the backends now stand for other servers
 //   pool memcached A fence_item=yes    handshakes read the fence of rollouts
 //   adopted?                      whether a rollout may go on, as far as this worker is concerned
@@ -111,6 +112,7 @@ class Stage {
   std::string name_for(const simulation::Socket& socket) const;
 
   relay::PoolPlan settings_;
+  cluster::ClusterVersion cluster_version_ = cluster::kFirstClusterVersion;
   std::string redis_version_ = "7.0.15";  // what the backends say in a handshake
   std::string busy_threshold_ = "5000";   // likewise
   std::string backend_user_;

@@ -267,6 +267,34 @@ def keyspace_events(client):
         yield
 
 
+def deletions(client):
+    """Gets only `del`, which a replica also says of a key that expires."""
+    connection, partner = client.connect(("SUBSCRIBE", "__keyevent@0__:del")), client.partner()
+    for number in itertools.count():
+        deleted = client.key(f"deleted:{number}")
+        writes = [("SET", client.key(f"expires:{number}:{index}"), "v", "PX", 100 + 20 * index) for index in range(10)]
+        expect(partner.ask_all([*writes, ("SET", deleted, "v"), ("DEL", deleted)]), [b"OK"] * 11 + [1], "the writes")
+        while (key := client.receive(connection, f"the event of {deleted}")[2]) != deleted:
+            expect(key.startswith(client.key("expires:")), False, f"del of {key} is false")
+        yield
+
+
+def unchanged_values(client):
+    """Writes a string and a hash once. Later, only the set beside them has events."""
+    name, prefix = VALUES.encode() + b"{%s}" % client.key(), b"__keyspace@0__:"
+    probe = b"{%s}" % client.key()
+    partner = client.partner()
+    expect(partner.ask_all([("SET", name + b"s", "v" * 600), ("HSET", name + b"h", "f", "v")]), [b"OK", 1], "writes")
+    connection = client.connect(("PSUBSCRIBE", prefix + b"*" + probe + b"*"))
+    for command in itertools.cycle((b"sadd", b"srem")):
+        expect(partner.ask(command, probe, "member"), 1, "the change of the set")
+        event = None
+        while event != command:
+            _, _, channel, event = client.receive(connection, f"the event {command}")
+            expect(channel, prefix + probe, f"the key of the event {event}")
+        yield
+
+
 # --- client-side caches ---
 
 
@@ -305,10 +333,11 @@ def redirect(client):
     yield from _cache(client, client.connect(("CLIENT", "TRACKING", "ON", "REDIRECT", target)), listener)
 
 
+EVENT_KINDS = (keyspace_events, deletions, unchanged_values)
 KINDS = (
     *(pipeline, values, new_connection, scan, transaction, watch, script),
     *(pop, pop_of_several, move, stream),
-    *(channel, pattern, shard_channel, keyspace_events),
+    *(channel, pattern, shard_channel, *EVENT_KINDS),
     *(tracking, broadcast, redirect),
 )
 

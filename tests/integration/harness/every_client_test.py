@@ -28,7 +28,7 @@ def losing(word):
 class Checks(harness.Test):
     def setUp(self):
         super().setUp()
-        self.server = self.redis("--notify-keyspace-events", "KA", "--hz", "100")
+        self.server = self.redis("--notify-keyspace-events", "KEA", "--hz", "100")
         self.addresses = [(self.server.address, None)]
 
     def load(self, load_type=EveryClient, **options):
@@ -75,6 +75,16 @@ class Checks(harness.Test):
             for client in load.clients:
                 other.ask("PUBLISH", b"__keyspace@0__:" + client.key("0:0"), "del")
         self.assert_notices(load, "del.* has happened")
+
+    def test_a_del_for_an_expiry_and_a_rewrite_are_noticed(self):
+        for kind, command, problem in (
+            (kinds.deletions, lambda key: ("PUBLISH", "__keyevent@0__:del", key + b"expires:0:0"), "is false"),
+            (kinds.unchanged_values, lambda key: ("SET", b"value:{%s}s" % key, "v"), "the key of the event"),
+        ):
+            load = self.load(kinds=[kind])
+            with Resp(self.server.address) as other:
+                other.ask_all([command(client.key()) for client in load.clients])
+            self.assert_notices(load, problem)
 
     def test_a_lost_job_message_event_or_invalidation_is_noticed(self):
         for kind, word, problem in (

@@ -14,7 +14,7 @@ import time
 from harness import HOST, TIME_FACTOR, free_port, tls_listener, wait_until
 from harness.certificates import Authority
 from harness.cluster import ClusterTest
-from harness.every_client import KINDS, VALUES, EveryClient, keyspace_events
+from harness.every_client import EVENT_KINDS, KINDS, VALUES, EveryClient
 from harness.resp import Resp
 from harness.shards import ShardsTest
 from harness.upgrades import upgrade
@@ -75,7 +75,7 @@ class Routine(ShardsTest):
 
     def run_operations(self, mode, with_long_ones):
         self.begin(mode)
-        self.start_load([one for one in KINDS if mode != "quorum" or one is not keyspace_events])
+        self.start_load([one for one in KINDS if mode != "quorum" or one not in EVENT_KINDS])
         for name, modes, is_long in OPERATIONS:
             if (
                 mode in modes
@@ -128,7 +128,7 @@ class Routine(ShardsTest):
 
     def server(self, *options):
         rights = ["default", "on", *(f">{one}" for one in PASSWORDS), "~*", "&*", "+@all"]
-        events = [] if self.mode == "quorum" else ["--notify-keyspace-events", "KA"]
+        events = [] if self.mode == "quorum" else ["--notify-keyspace-events", "KEA"]
         return self.shard_server("--user", *rights, *events, *options, tls=self.certificate_of_servers)
 
     def node(self, *options):

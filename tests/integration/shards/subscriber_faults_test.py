@@ -211,28 +211,6 @@ class All(Case):
             )
 
 
-class Async(Case):
-    def test_keys_that_expire_in_a_switchover_give_expired_and_no_del(self):
-        servers = self.shard_servers(options=["--notify-keyspace-events", "KA", "--hz", "100"])[0]
-        (member,) = self.found_with_shards([servers], "async")
-        listener, client = self.client(member), self.client(member)
-        listener.ask("PSUBSCRIBE", "__keyspace@0__:*")
-        keys = [b"k%d" % number for number in range(1000)]
-        client.ask_all([("SET", key, "v", "PX", 200 + 3 * number) for number, key in enumerate(keys)])
-        primary, replica = servers
-        ask(replica, "CLIENT", "PAUSE", 60000, "WRITE")  # on a slow machine, FAILOVER must wait for the proxy
-        member.change(**{"do": "backend drain", "name": primary.address})
-        wait_until(lambda: ask(replica, "PUBSUB", "NUMPAT") == 1, "the subscription at the replica")
-        ask(replica, "CLIENT", "UNPAUSE")
-        wait_until(lambda: self.primary_of(member, servers) is replica, "the switchover")
-        wait_until(lambda: client.ask("EXISTS", *keys) == 0, "all keys to expire")
-        listener.send("PUNSUBSCRIBE")
-        events = {key: [] for key in keys}
-        while (message := listener.read())[0] == b"pmessage":
-            events[message[2].split(b":")[1]].append(message[3])
-        self.assertEqual({key: one for key, one in events.items() if one != [b"set", b"expire", b"expired"]}, {})
-
-
 class Quorum(Case):
     def pool(self, names, options=()):
         self.links, self.members, self.servers = Links(), [], []

@@ -7,6 +7,7 @@
 #include <iterator>
 #include <utility>
 
+#include "backends/redis/events/keyspace_event.h"
 #include "backends/redis/info.h"
 #include "consensus/base/format.h"
 #include "proxy/client/blocking_client.h"
@@ -42,7 +43,7 @@ class CheckedServer {
 
   std::vector<std::string> ask_all(const redis::Pipeline& commands) {
     if (common::monotonic_now() > end_) throw keys::Error("the time for the check is over");
-    client_.send(commands.bytes);
+    client_.send(hides_misses_ ? redis::without_key_misses(commands.bytes) : commands.bytes);
     const base::Instant deadline = common::monotonic_now() + kTimeForAnswer;
     std::vector<std::string> replies;
     for (size_t bytes = 0; replies.size() < commands.count(); bytes += replies.back().size()) {
@@ -66,6 +67,13 @@ class CheckedServer {
     return reply;
   }
 
+  /// From now on, the read of a key that has just gone makes no event, if the server allows that.
+  void hide_misses(const redis::CommandNames& names) {
+    const wire::RespTree setting = ask({names("CONFIG"), "GET", redis::kEventSetting});
+    hides_misses_ = redis::makes_miss_events(setting.text_of(redis::kEventSetting));
+    if (hides_misses_ && ask({"TYPE", redis::kTrialSuffix}).is_error()) hides_misses_ = false;
+  }
+
   std::string memcached_settings() {
     std::string text = client_.exchange("stats settings\r\n");
     require_connection();
@@ -79,6 +87,7 @@ class CheckedServer {
 
   client::BlockingClient client_;
   const base::Instant end_;
+  bool hides_misses_ = false;
 };
 
 /// EXEC cannot be queued, so an empty transaction tries it. A denial is an EXECABORT error that
@@ -410,6 +419,7 @@ class NeedsChecker {
     CheckedServer connection = connect(server);
     // Otherwise STRLEN and HLEN count as uses of a key. Servers before Redis 7.2 refuse this.
     connection.ask({wire::own_spelling("CLIENT"), "NO-TOUCH", "ON"});
+    connection.hide_misses({pool_.rename_commands});
     uint64_t seen = 0;
     uint64_t visited = 0;  // also the keys that do not match
     uint64_t total = 0;

@@ -107,11 +107,9 @@ NodeConnection::NodeConnection(const MigrationSite& site, size_t node, keys::End
   const auto refusal = run_id_.empty() ? "the server does not report its run_id"
                                        : site.servers[node].refusal(run_id_);
   if (refusal) throw keys::Error(endpoint_.name + ": " + *refusal);
-  constexpr const char* kSetting = "notify-keyspace-events";
-  const wire::RespTree setting = keyspace_.ask(0, {site.config_command, "GET", kSetting});
-  if (const wire::RespTree* value = setting.find(kSetting)) events_ = value->text;
-  endpoint_.hides_misses =
-      may_make_events() && events_.value_or("m").find('m') != std::string::npos;
+  const wire::RespTree reply = keyspace_.ask(0, {site.config_command, "GET", redis::kEventSetting});
+  if (const wire::RespTree* value = reply.find(redis::kEventSetting)) events_ = value->text;
+  endpoint_.hides_misses = !events_ || redis::makes_miss_events(*events_);
   if (endpoint_.hides_misses) keyspace_.hide_misses();
 }
 

@@ -78,9 +78,7 @@ class NodeConnection {
   /// Returns the server's notify-keyspace-events, or nullopt if it does not tell.
   const std::optional<std::string>& events() const { return events_; }
   /// Returns false if the server certainly makes no keyspace event.
-  bool may_make_events() const {
-    return !events_ || events_->find_first_of("KESTIV") != std::string::npos;
-  }
+  bool may_make_events() const { return !events_ || redis::makes_events(*events_); }
   /// Returns the server's refusal, or nullopt. Does nothing if no worker needs the marker.
   std::optional<std::string> publish(const redis::EventMarker& marker);
   /// From now on, scan() publishes a marker with this epoch before each page.

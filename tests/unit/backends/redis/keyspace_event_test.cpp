@@ -41,5 +41,16 @@ TEST_CASE("only the reads of one key become scripts that hide a miss") {
   CHECK(read.ends_with(wire::encode_command({"1", "k", "2", "XINFO", "GROUPS", "k"}).substr(4)));
 }
 
+TEST_CASE("the markers hide the writes and misses of their key, but not its expiry") {
+  OwnEvents events;
+  events.on_marker("own:a");
+  CHECK(events.is_own({0, "hset", "a"}));
+  CHECK(!events.is_own({0, "hexpired", "a"}));
+  CHECK(events.is_own({0, "keymiss", "a"}));
+  SUBCASE("the end") { events.on_marker("end"); }
+  SUBCASE("another key") { CHECK(!events.is_own({0, "set", "b"})); }
+  CHECK(!events.is_own({0, "set", "a"}));
+}
+
 }  // namespace
 }  // namespace quorate::redis
