@@ -37,7 +37,7 @@ DispatchResult QuorateCommand::run(Session& session, Arguments arguments) {
   } else if (arguments.size() == 3 && base::equal_ignoring_case(arguments[1], "HIDE") &&
              (arguments[2] == "set" || arguments[2] == "keymiss")) {
     if (relay_.pools.plan().cluster_version < kClusterVersionOfEventChannel)
-      return replies_.refuse(session, "ERR the cluster has a proxy that is too old for this");
+      return replies_.refuse(session, "ERR the cluster version is too old for QUORATE HIDE");
     (arguments[2] == "set" ? session.hides_sets : session.hides_misses) = true;
     session.restrict_commands();
     return replies_.ok(session);

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <chrono>
-#include <ranges>
 #include <set>
+#include <span>
 
 #include "consensus/base/text.h"
 #include "proxy/redis/pushes/feeds.h"

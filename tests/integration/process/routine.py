@@ -128,7 +128,7 @@ class Routine(ShardsTest):
 
     def server(self, *options):
         rights = ["default", "on", *(f">{one}" for one in PASSWORDS), "~*", "&*", "+@all"]
-        events = [] if self.mode == "quorum" else ["--notify-keyspace-events", "KEA"]
+        events = [] if self.mode == "quorum" else ["--notify-keyspace-events", "KEAm"]
         return self.shard_server("--user", *rights, *events, *options, tls=self.certificate_of_servers)
 
     def node(self, *options):
