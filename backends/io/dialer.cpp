@@ -83,8 +83,9 @@ class Dialer::Attempt final : public Stream::Listener {
         injector_(party == tls::Party::kBackend ? FaultInjector::of(dialer.loop_) : nullptr),
         done_(std::move(done)) {}
 
-  void start(base::Duration timeout, base::Duration handshake_timeout) {
-    handshake_ms_ = milliseconds_of(handshake_timeout);
+  void start(base::Duration timeout, TimeLeft for_handshake) {
+    timeout_ = timeout;
+    for_handshake_ = std::move(for_handshake);
     uv_timer_init(dialer_.loop_, &timer_);
     timer_.data = request_.data = this;
     uv_update_time(dialer_.loop_);
@@ -123,7 +124,6 @@ class Dialer::Attempt final : public Stream::Listener {
       stream.set_listener(dialer_.listener_);
       if (injector_ != nullptr) injector_->add(stream, fault_address());
       if (!endpoint_.tls) return finish(&stream);
-      time_out_in(std::max(time_left_ms(), handshake_ms_));
       shaker_ = std::make_unique<Handshaker>(
           stream, [this] { shake_hands(*shaker_); }, endpoint_.tls, party_, endpoint_.host);
       return shake_hands(*shaker_);
@@ -168,6 +168,9 @@ class Dialer::Attempt final : public Stream::Listener {
   }
 
   void time_out() {
+    const base::Duration left = shaker_ && for_handshake_ ? for_handshake_() : base::Duration{};
+    if (left > base::Duration::zero())
+      return time_out_in(milliseconds_of(std::min(left, timeout_)));
     const bool lacks_answer = resolving_ && !has_addresses_;
     why_ = lacks_answer ? base::error_of(base::ErrorKind::kDnsTimedOut)
                         : base::error_of(base::ErrorKind::kCannotConnect, {"no answer in time"});
@@ -332,7 +335,8 @@ class Dialer::Attempt final : public Stream::Listener {
   std::vector<std::string> untried_;    // the next address is at the back
   Stream* stream_ = nullptr;            // while it connects
   std::unique_ptr<Handshaker> shaker_;  // has the stream after that
-  uint64_t handshake_ms_ = 0;
+  base::Duration timeout_{};
+  TimeLeft for_handshake_;
   uint64_t deadline_ms_ = 0;  // on the clock of the loop
   bool resolving_ = false;
   bool has_addresses_ = false;  // the attempt no longer waits for the lookup
@@ -341,12 +345,12 @@ class Dialer::Attempt final : public Stream::Listener {
 };
 
 void Dialer::dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done,
-                          base::Duration handshake_timeout) {
+                          TimeLeft for_handshake) {
   auto* attempt = new Attempt(*this, endpoint, tls::Party::kBackend,
                               [done = std::move(done)](Stream* stream, const base::Error& why,
                                                        const tls::Peer&) { done(stream, why); });
   attempts_.insert(attempt);
-  attempt->start(timeout, handshake_timeout);
+  attempt->start(timeout, std::move(for_handshake));
 }
 
 void Dialer::dial(const Endpoint& endpoint, base::Duration timeout, tls::Party party,

@@ -42,6 +42,8 @@ class Dialer {
   using Done = std::function<void(Stream*, const base::Error& why)>;
   /// `peer` is empty unless a TLS handshake has succeeded.
   using DoneWithPeer = std::function<void(Stream*, const base::Error& why, const tls::Peer& peer)>;
+  /// Returns how much longer the caller waits.
+  using TimeLeft = std::function<base::Duration()>;
 
   Dialer(uv_loop_t* loop, Stream::Listener& listener, ReadBuffer& buffer)
       : loop_(loop), listener_(listener), buffer_(buffer) {}
@@ -51,9 +53,9 @@ class Dialer {
   /// `done` is called once, later, never from within this call.
   void dial(const Endpoint& endpoint, base::Duration timeout, tls::Party party, DoneWithPeer done);
   /// Like dial(), for a server. The connection shows the faults of a drill (fault_injector.h).
-  /// Once the connection is accepted, a TLS handshake has at least `handshake_timeout`.
+  /// A TLS handshake may outlast `timeout`. `for_handshake` is then asked after each `timeout`.
   void dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done,
-                    base::Duration handshake_timeout = {});
+                    TimeLeft for_handshake = {});
   /// Abandons all attempts without calling their Done. The loop must run until the handles are
   /// closed.
   void close();

@@ -455,7 +455,13 @@ void Worker::open_link(link::Link& link) {
       client::endpoint_of(backend), pool.limits.connect_timeout,
       [this, id = backend.id, opening = link.opening()](
           io::Stream* stream, const base::Error& why) { on_dialed(id, opening, stream, why); },
-      pool.limits.busy_timeout);
+      // The attempt of a closed link must not keep its socket for so long.
+      [this, id = backend.id, opening = link.opening()] {
+        const link::Link* waiting = core_.backends.find_opening(id, opening);
+        if (waiting == nullptr) return base::Duration::zero();
+        return waiting->times.opened + core_.backends.of(*waiting).limits().busy_timeout -
+               common::monotonic_now();
+      });
 }
 
 void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, io::Stream* stream,

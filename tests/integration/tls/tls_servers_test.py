@@ -187,6 +187,20 @@ class Traffic(TlsTest):
         self.assertEqual(subscriber.ask("SUBSCRIBE", "news"), [b"subscribe", b"news", 1])
         self.assertEqual(blocked.read(), [b"jobs", b"one"])
 
+    def test_a_handshake_with_a_frozen_server_ends_when_nobody_waits_for_it(self):
+        server = self.secured()
+        proxy = self.proxy(self.pool(server, connect_timeout="500ms", request_timeout="1s", busy_timeout="1h"))
+        clients = [self.client(proxy) for _ in range(20)]
+        wait_until(lambda: all(client.ask("GET", "k") is None for client in clients), "the shared connection")
+        before = proxy.descriptors()
+        server.freeze()
+        self.addCleanup(server.thaw)
+        for client in clients:
+            client.send("WATCH", "k")
+        for client in clients:
+            self.assertIsInstance(client.read(), Error)
+        wait_until(lambda: proxy.descriptors() < before + 10, "the connections to close")
+
     @slow
     def test_a_busy_server_that_shakes_no_hands_is_not_ejected(self):
         busy, dead = self.secured(), self.secured()
