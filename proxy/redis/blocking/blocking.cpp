@@ -101,6 +101,7 @@ DispatchResult Blocking::block_on_one(const Command& command, link::Backend& bac
   if (pin.result == PinResult::kUnavailable)
     return replies_.refuse_unavailable(session, backend, true);
   if (const Stop stop = replies_.check(session, backend, pin)) return *stop;
+  unblocker_.prepare(*session.pin);
   relay_.requests.select_database(*session.pin, session.database);
   invalidations_.send_caching(session, *session.pin);
   const bool is_wait = waits_for_writes(spec, command.arguments);

@@ -26,6 +26,13 @@ uint32_t slot_of_waiting(const Session& session) {
 
 }  // namespace
 
+void Unblocker::prepare(link::Link& pin) {
+  if (pin.redis.run_id.empty() && pin.redis.client_id != 0 &&
+      pin.state() == link::LinkState::kReady && pin.pendings().empty()) {
+    ask_in_background(pin, kAskForRunId);
+  }
+}
+
 void Unblocker::unblock(Session& session, bool with_error) {
   if (session.blocked != nullptr) {
     session.blocked->unblock =
@@ -105,6 +112,8 @@ void Unblocker::on_answer(Session* session, link::Link& link, const link::Pendin
                           std::string_view answer) {
   // CLIENT UNBLOCK has its own link, so it can overtake the blocking command.
   const bool was_early = answer == ":0\r\n" || learn_run_id(link, answer);
+  // A server that does not tell its run_id is not asked before each command.
+  if (link.is_lent() && !was_early && !answer.starts_with("-BUSY ")) link.redis.client_id = 0;
   if (session == nullptr) return;
   const bool is_blocked =
       session->wait == Wait::kBlocked && session->slots.is_open(question.detail);

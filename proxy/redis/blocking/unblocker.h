@@ -15,6 +15,8 @@ class Unblocker final : public QuestionReceiver {
  public:
   Unblocker(Core& relay, BlockingRounds& rounds) : QuestionReceiver(relay), rounds_(rounds) {}
 
+  /// Asks for the run_id before a command blocks, if a busy server has refused it in the handshake.
+  void prepare(link::Link& pin);
   /// Ends the session's blocking command as CLIENT UNBLOCK does. REQUIRES: Wait::kBlocked.
   void unblock(Session& session, bool with_error);
   /// Ends the blocking command with an error that names the shutdown. REQUIRES: Wait::kBlocked.

@@ -211,6 +211,29 @@ class Clients(WithClients):
         self.assertEqual((queued, value, pid_behind(busy)), (b"QUEUED", None, proxy.pid))
         self.assertRegex(executed, b"^EXECABORT .* upgrade")
 
+    def test_a_blocked_client_moves_although_its_connection_was_opened_during_a_busy_script(self):
+        server = self.redis("--busy-reply-threshold", "1")
+        proxy = self.quorate({"p": {"backends": [server.address]}}, workers=1)
+        worker, direct = self.client(proxy.address(), ("GET", "k")), self.client(server.address)
+        self.client(server.address).send("EVAL", "while true do end", 0)
+        wait_until(lambda: direct.ask("PING") != b"PONG", "the script")
+        self.assertRegex(worker.ask("BLPOP", "jobs", 0), b"^BUSY ")
+        direct.ask("SCRIPT", "KILL")
+        wait_until(lambda: direct.ask("PING") == b"PONG", "the script's end")
+        worker.send("BLPOP", "jobs", 0)
+        wait_until(lambda: b"blocked_clients:1" in direct.ask("INFO", "clients"), "the pop")
+        self.upgrade_all(proxy)
+        direct.ask("RPUSH", "jobs", "one")
+        self.assertEqual(worker.read(), [b"jobs", b"one"])
+
+    def test_a_server_that_denies_info_is_not_asked_before_each_blocking_command(self):
+        server = self.redis("--user", "default", "on", "nopass", "~*", "&*", "+@all", "-info")
+        client = self.client(self.quorate({"p": {"backends": [server.address]}}, workers=1).address())
+        for _ in range(100):
+            self.assertEqual(client.ask_all([("RPUSH", "jobs", "x"), ("BLPOP", "jobs", 0)]), [1, [b"jobs", b"x"]])
+        denials = [dict(zip(one[::2], one[1::2])) for one in self.client(server.address).ask("ACL", "LOG")]
+        self.assertLess(sum(one[b"count"] for one in denials), 50)
+
     def test_at_drain_timeout_a_client_in_the_middle_of_a_value_is_closed(self):
         proxy = self.quorate({"p": {"backends": [self.redis().address]}}, top={"drain_timeout": "1s"})
         plain, busy = self.client(proxy.address()), self.client(proxy.address())
