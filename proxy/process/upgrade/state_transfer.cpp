@@ -65,6 +65,10 @@ cluster::DefinePool seed_with_names(const config::PoolSettings& pool) {
 
 // ---- The old process.
 
+bool StateTransfer::fits_format(uint16_t format) const {
+  return format > upgrade::kOldestFormat || topology_.map().cluster_version < 4;
+}
+
 void StateTransfer::send_offer(upgrade::Offer offer, upgrade::Channel& channel) {
   for (const auto& [subject, line] : blockers_in(pages_.check_readiness(/*is_starting=*/true)))
     offer.unready.push_back(subject);

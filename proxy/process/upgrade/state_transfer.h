@@ -35,6 +35,8 @@ class StateTransfer : StateTransferDependencies {
       : StateTransferDependencies(dependencies) {}
 
   // The old process.
+  /// Returns false if the cluster version is too new for a program that reads only this format.
+  bool fits_format(uint16_t format) const;
   void send_offer(upgrade::Offer offer, upgrade::Channel& channel);
   /// Sends all scripts, and then the Commit.
   void send_commit(upgrade::Channel& channel);

@@ -104,6 +104,10 @@ upgrade::Successor::Upcalls Upgrader::successor_upcalls() {
 }
 
 std::optional<std::string> Upgrader::send_offer() {
+  if (!state_.fits_format(successor_.format())) {
+    return "that release is too old for the cluster version in use; only a proxy without a "
+           "cluster can go back, by a restart";
+  }
   for (const common::ListeningSockets::Entry& entry : sockets_.list()) {
     common::Descriptor copy = common::Descriptor::copy_of(entry.descriptor);
     if (!copy.is_open()) return "this process has too many open files";

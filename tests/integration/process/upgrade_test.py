@@ -553,6 +553,8 @@ class Failures(WithClients):
         self.assertIn(
             "release 9 reads the handover formats 7 to 8, but this process writes format 1 or 2", self.refused()
         )
+        self.install_script(r"printf '\16\0\0\0\0\1\1\0\1\0\1\0\0\0\1\0\0\0000' >&3; exec sleep 1000")
+        self.assertIn("too old for the cluster version in use", self.refused())
         self.install(QUORATE)
         self.upgrade_all(self.proxy)
 
