@@ -484,9 +484,10 @@ bool Process::check_db_zero() {
       return cannot_start("clients would not find their keys",
                           {{"pool", pool},
                            {"why", verdict.text},
-                           {"hint",
-                            "remove db = 0 from the file. If the pool's clients use only "
-                            "database 0, write it again after the upgrade, and reload"}});
+                           {"hint", std::string("remove db = 0 from the file. If the pool's "
+                                                "clients use only database 0, ") +
+                                        (is_upgrade ? "write it again after the upgrade, and reload"
+                                                    : "give quorate run --allow-hidden-keys")}});
     }
     if (!verdict.has_keys) continue;
     common::log_warn("pool hides databases",

@@ -272,7 +272,7 @@ std::string databases_of(const config::Settings& settings) {
       text += fmt::format("{} {} {}\n", line.server, line.name, line.db);
     }
   }
-  return text;
+  return text.empty() ? "\n" : text;  // a data_dir without the file is one of release 0.3.0
 }
 
 std::optional<std::string> changed_database(std::string_view former,

@@ -51,9 +51,9 @@ class Databases(MigrationTest):
         path = os.path.join(member.data_dir, name)
         return wait_until(lambda: os.path.exists(path) and path, name)
 
-    def member_of_0_3_0(self):
+    def member_of_0_3_0(self, server=None):
         """That release has saved no `db`, and tells none in an upgrade."""
-        ((server,),) = self.nodes(1)
+        server = server or self.shard_server()
         (a,) = self.found("a", {"backends": [{"address": server.address, "db": 0}]}, max_cluster_version=3)
         self.wait_for_file(a, "last-map")
         os.remove(self.wait_for_file(a, "databases"))
@@ -67,7 +67,7 @@ class Databases(MigrationTest):
             client.ask("SET", "k", 1)
             self.assertRegex(try_upgrade(a.proxy).stderr, "has 1 key in database 1.*remove db = 0")
         a.end()
-        with self.assertRaisesRegex(AssertionError, "has 1 key in database 1.*remove db = 0"):
+        with self.assertRaisesRegex(AssertionError, "has 1 key in database 1.*remove db = 0.*--allow-hidden-keys"):
             a.start()
         with_db, a.pools["p"]["backends"] = a.pools["p"]["backends"], [server.address]
         a.write_config()
@@ -83,10 +83,26 @@ class Databases(MigrationTest):
 
     @slow
     def test_an_upgrade_from_0_3_0_goes_on_if_only_database_0_is_in_use(self):
-        a, _ = self.member_of_0_3_0()
+        former, server = [self.shard_server() for _ in range(2)]
+        with Resp(server.address) as replica, Resp(former.address) as primary:
+            replica.ask("REPLICAOF", *former.address.split(":"))
+            wait_until(lambda: primary.ask("SET", "k", 1) and b"cmdstat_select" in replica.ask("INFO", "all"), "SELECT")
+            replica.ask("REPLICAOF", "NO", "ONE")
+        a, _ = self.member_of_0_3_0(server)
         self.fill(a, 10)
         upgrade(self, a.proxy)
         self.assertEqual(self.missing(a, 10), [])
+
+    def test_a_restart_with_the_first_pool_of_redis_is_no_upgrade_from_0_3_0(self):
+        server = self.redis()
+        self.foreign_client(server)
+        (a,) = self.found("a", {"protocol": "memcached", "backends": [self.memcached().address]})
+        self.wait_for_file(a, "last-map")
+        a.end()
+        listen = f"{harness.HOST}:{harness.free_port()}"
+        a.pools["q"] = {"protocol": "redis", "listen": listen, "backends": [{"address": server.address, "db": 0}]}
+        a.write_config()
+        self.assertEqual(a.start().proxy.events("pool hides databases"), [])
 
     def test_a_proxy_without_a_data_dir_and_the_check_tell_which_database_db_0_hides(self):
         server = self.redis()
@@ -95,6 +111,7 @@ class Databases(MigrationTest):
         self.assertRegex(proxy.log(), "pool hides databases.*100 keys in database 1")
         done = harness.run(harness.QUORATE, "check", "--online", "--config", proxy.config)
         self.assertRegex(done.stderr, "note: in pool p, db = 0 .*100 keys in database 1")
+        upgrade(self, proxy)
 
     def test_without_a_db_a_foreign_client_stops_the_plan_and_the_advice_works(self):
         (first,), (second,) = self.nodes(2)

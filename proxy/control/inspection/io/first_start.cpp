@@ -155,7 +155,8 @@ std::vector<KeySample> sample_databases(const config::PoolSettings& pool,
     const wire::RespTree reply = server.ask({"INFO", "all"});
     const redis::Info info(reply.text);
     sample.databases = info.databases();
-    sample.is_replica = facts_in(info).is_replica;
+    // A promoted replica still counts the SELECTs of its former primary's stream.
+    sample.is_replica = facts_in(info).is_replica || info.number("second_repl_offset") != 0;
     sample.has_run_select = !info["cmdstat_select"].empty();
   }
   return samples;
