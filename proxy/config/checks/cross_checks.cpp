@@ -150,9 +150,10 @@ void check_shared_servers(const Settings& settings, const Locations& locations,
         });
         if (!is_shared || !locations.is_valid(path)) continue;
         findings.error(locations.of(path + ".address", path),
-                       "[pool." + other.name +
-                           "] uses this server, too: a quorum pool needs its own servers" +
-                           (pool.is_quorum() ? ", and deletes all other data on them" : ""));
+                       "[pool." + other.name + "] uses this server, too: " +
+                           (pool.is_quorum() ? "a quorum pool needs its own servers, and deletes "
+                                               "all other data on them"
+                                             : "a pool with replicas needs its own servers"));
       }
     }
   }
