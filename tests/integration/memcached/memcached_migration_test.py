@@ -1,6 +1,7 @@
 """The items of a memcached pool migrate with its ring, on real servers."""
 
 import base64
+import collections
 import itertools
 import re
 import struct
@@ -45,6 +46,24 @@ class InContainer(TcpRelay):
 
     def replies(self, pieces, number):
         return (re.sub(rb"STAT (pid|uptime|time) \d+", rb"STAT \1 1", piece) for piece in pieces)
+
+
+class Swallowing(TcpRelay):
+    """A connection gets no more answers once it has sent a piece that begins with `start`."""
+
+    def __init__(self, test, server, start):
+        self.start = start
+        self.waiting = 0
+        super().__init__(test, server.address)
+
+    def requests(self, pieces, number):
+        for piece in pieces:
+            if self.start and piece.startswith(self.start):
+                self.waiting += 1
+                list(pieces)
+                self.waiting -= 1
+                return
+            yield piece
 
 
 class MemcachedMigration(MigrationTest):
@@ -141,6 +160,31 @@ class MemcachedMigration(MigrationTest):
             self.assertNotEqual(refused.returncode, 0)
             self.assertIn(f"the same server is in use under another address, in pool {pool}", refused.stderr)
         self.assertIsNone(self.pool_status(member).get("last_migration"))
+
+    def test_the_search_for_aliases_waits_for_all_silent_addresses_at_once(self):
+        silent = [Swallowing(self, self.memcached(), None) for _ in range(4)]
+        self.other_pools = {"q": {"protocol": "memcached", "backends": [one.address for one in silent]}}
+        (member,), _, new = self.start(1)
+        for one in silent:
+            one.start = b"stats\r\n"
+        plan = Threads(lambda _: self.ok(member.cli("backend", "add", new.address, "-p", "p", "--dry-run")), [0])
+        self.addCleanup(plan.join)
+        wait_until(lambda: all(one.waiting for one in silent), "the question at each address")
+
+    @slow
+    def test_a_silent_server_does_not_keep_the_marks_of_the_others_from_being_refreshed(self):
+        source, new = Swallowing(self, self.memcached(), b"append ~q:"), self.memcached()
+        (member,) = self.found("a", {"protocol": "memcached", "backends": [source.address]})
+        refreshes = collections.Counter()  # by connection
+
+        class Counting(TcpRelay):
+            def requests(self, pieces, number):
+                for piece in pieces:
+                    refreshes[number] += piece.startswith(b"append ~q:")
+                    yield piece
+
+        self.begin(member, "add", Counting(self, new.address).address)
+        wait_until(lambda: source.waiting and max(refreshes.copy().values()) > 10, "the target's refreshes", 30)
 
     def test_servers_with_the_same_pid_and_start_are_no_aliases(self):
         source, new = [InContainer(self, self.memcached().address) for _ in range(2)]

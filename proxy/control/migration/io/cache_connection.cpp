@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <chrono>
 #include <memory>
 #include <utility>
 
@@ -10,7 +9,7 @@
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/client/keys/listing.h"
-#include "proxy/config/address.h"
+#include "proxy/common/clock.h"
 #include "proxy/control/orphans/io/orphan_sweep.h"
 
 namespace quorate::control {
@@ -70,37 +69,18 @@ void raise_fence_item(const keys::Endpoint& endpoint, const std::string& item, u
 
 std::vector<std::string> shared_servers(const MigrationSite& site, std::span<const size_t> nodes,
                                         const keys::Canceller& canceller) {
-  // A server that is down must not hold up the migration of others. A pool that only other proxies
-  // serve is asked without a login.
-  std::vector<ServerInUse> others;
-  for (const ServerInUse& other : site.in_use) {
-    if (other.server != nullptr) {
-      const cluster::BackendState state = other.server->state;
-      if (state != cluster::BackendState::kEjected && state != cluster::BackendState::kRemoved)
-        others.push_back({other.server, other.pool});
-    } else if (const auto address = config::parse_address(other.address)) {
-      auto server = std::make_shared<relay::BackendPlan>();
-      server->host = address.value().host;
-      server->port = address.value().port;
-      server->path = address.value().path;
-      others.push_back({std::move(server), other.pool});
-    }
-  }
-  std::vector<OrphanFinder> finders;
-  finders.reserve(nodes.size());
-  for (const size_t node : nodes) finders.push_back(site.servers[node]);
-  const auto interruption = [&]() -> std::optional<std::string> {
-    if (canceller.is_cancelled()) return "stopped";
-    return std::nullopt;
-  };
-  const auto aliases = find_aliases(finders, others,
-                                    {.protocol = cluster::Protocol::kMemcached,
-                                     .timeout = std::chrono::seconds(2),
-                                     .interruption = interruption});
+  std::vector<const relay::BackendPlan*> servers;
+  servers.reserve(nodes.size());
+  for (const size_t node : nodes) servers.push_back(&site.servers[node].server());
+  const auto aliases =
+      find_cache_aliases(servers, site.in_use, [&]() -> std::optional<std::string> {
+        if (canceller.is_cancelled()) return "stopped";
+        return std::nullopt;
+      });
   std::vector<std::string> problems;
-  for (size_t i = 0; i < finders.size(); ++i) {
-    if (const auto refusal = aliases[i] ? aliases[i] : finders[i].refusal({}))
-      problems.push_back(finders[i].server().label + ": " + *refusal);
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    if (const auto refusal = aliases[i] ? aliases[i] : site.servers[nodes[i]].refusal({}))
+      problems.push_back(servers[i]->label + ": " + *refusal);
   }
   return problems;
 }
@@ -162,10 +142,18 @@ void CacheConnection::remove(std::span<const std::string> keys) {
 }
 
 void CacheConnection::refresh(std::span<const std::string_view> keys) {
+  if (refreshed_at_) {
+    if (!server_.has_input()) {
+      if (common::monotonic_now() < *refreshed_at_ + endpoint_.timeout) return;
+      throw keys::TransientError(endpoint_.name + " does not answer");
+    }
+    for (size_t i = 0; i < keys.size(); ++i) read_cache_reply(server_.next_reply());
+  }
   // A read moves an item only from time to time, but an append stores it anew.
   std::string requests;
   for (const std::string_view key : keys) requests += fmt::format("append {} 0 0 0\r\n\r\n", key);
-  ask(requests, keys.size());
+  server_.send(requests, keys.size());
+  refreshed_at_ = common::monotonic_now();
 }
 
 void CacheConnection::remove_in_binary(std::string_view key) {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -42,6 +43,8 @@ class CacheConnection {
   void set(std::string_view key, std::string_view value, uint32_t seconds);
   void remove(std::span<const std::string> keys);
   /// Makes those of the items that exist the last ones to be evicted. They keep their lifetimes.
+  /// Does not wait for the server, and does nothing while the last call has no answer.
+  /// REQUIRES: the connection has no other use, and each call has the same keys.
   void refresh(std::span<const std::string_view> keys);
   /// Returns false if the server refuses flush_all.
   bool flush();
@@ -61,6 +64,7 @@ class CacheConnection {
   const relay::BackendPlan& plan_;
   const keys::Endpoint endpoint_;
   keys::Server server_;
+  std::optional<base::Instant> refreshed_at_;
 };
 
 }  // namespace quorate::control

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <map>
+#include <memory>
 #include <span>
 #include <thread>
 #include <utility>
@@ -19,6 +21,7 @@
 #include "proxy/client/keys/listing.h"
 #include "proxy/client/latest_backends.h"
 #include "proxy/common/clock.h"
+#include "proxy/config/address.h"
 #include "proxy/member/random.h"
 
 namespace quorate::control {
@@ -59,6 +62,43 @@ bool may_be_same_cache(const relay::BackendPlan& own, const relay::BackendPlan& 
   first.exchange("set " + key + " 0 60 1\r\n1\r\n");
   const bool is_missing = second.exchange("get " + key + "\r\n") == "END\r\n";
   return first.exchange("delete " + key + "\r\n") != "DELETED\r\n" || !is_missing;
+}
+
+std::vector<std::optional<std::string>> aliases_of(
+    const std::vector<const relay::BackendPlan*>& servers, const std::vector<ServerInUse>& others,
+    const SweepOptions& order) {
+  // Each silent address takes a whole timeout, so several are asked at once.
+  constexpr size_t kAddressesAtOnce = 32;
+  std::map<std::string, std::shared_future<std::string>> identities;  // by address
+  const auto ask = [&](const relay::BackendPlan* server) {
+    const auto [known, is_new] = identities.try_emplace(client::address_of(*server).text());
+    if (!is_new) return;
+    known->second = std::async([server, &order] {
+      return order.interruption() ? std::string() : identity_of(*server, order);
+    });
+    if (identities.size() % kAddressesAtOnce != 0) return;
+    for (const auto& entry : identities) entry.second.wait();
+  };
+  for (const relay::BackendPlan* server : servers) ask(server);
+  for (const ServerInUse& other : others) {
+    if (other.server != nullptr) ask(other.server.get());
+  }
+  const auto known_identity = [&](const relay::BackendPlan& server) {
+    return identities.at(client::address_of(server).text()).get();
+  };
+  std::vector<std::optional<std::string>> refusals;
+  refusals.reserve(servers.size());
+  for (const relay::BackendPlan* own : servers) {
+    const auto identify = [&](const relay::BackendPlan& server) {
+      const std::string identity = known_identity(server);
+      const bool is_only_alike = order.protocol == cluster::Protocol::kMemcached &&
+                                 &server != own && identity == known_identity(*own) &&
+                                 !order.interruption() && !may_be_same_cache(*own, server, order);
+      return is_only_alike ? "another server" : identity;
+    };
+    refusals.push_back(refusal_by_alias(*own, others, order.protocol, identify));
+  }
+  return refusals;
 }
 
 /// Reads the server's mark. Returns why it forbids deletions, or "".
@@ -244,26 +284,33 @@ class ServerSweep {
 std::vector<std::optional<std::string>> find_aliases(const std::vector<OrphanFinder>& finders,
                                                      const std::vector<ServerInUse>& others,
                                                      const SweepOptions& order) {
-  std::map<std::string, std::string> identities;  // by address
-  std::vector<std::optional<std::string>> refusals;
-  refusals.reserve(finders.size());
-  for (const OrphanFinder& finder : finders) {
-    const relay::BackendPlan& own = finder.server();
-    const auto known_identity = [&](const relay::BackendPlan& server) -> const std::string& {
-      const auto [known, is_new] = identities.try_emplace(client::address_of(server).text());
-      if (is_new && !order.interruption()) known->second = identity_of(server, order);
-      return known->second;
-    };
-    const auto identify = [&](const relay::BackendPlan& server) {
-      const std::string& identity = known_identity(server);
-      const bool is_only_alike = order.protocol == cluster::Protocol::kMemcached &&
-                                 &server != &own && identity == known_identity(own) &&
-                                 !may_be_same_cache(own, server, order);
-      return is_only_alike ? "another server" : identity;
-    };
-    refusals.push_back(refusal_by_alias(own, others, order.protocol, identify));
+  std::vector<const relay::BackendPlan*> servers;
+  servers.reserve(finders.size());
+  for (const OrphanFinder& finder : finders) servers.push_back(&finder.server());
+  return aliases_of(servers, others, order);
+}
+
+std::vector<std::optional<std::string>> find_cache_aliases(
+    const std::vector<const relay::BackendPlan*>& servers, const std::vector<ServerInUse>& in_use,
+    std::function<std::optional<std::string>()> interruption) {
+  std::vector<ServerInUse> others;
+  for (const ServerInUse& other : in_use) {
+    if (other.server != nullptr) {
+      const cluster::BackendState state = other.server->state;
+      if (state != cluster::BackendState::kEjected && state != cluster::BackendState::kRemoved)
+        others.push_back({other.server, other.pool});
+    } else if (const auto address = config::parse_address(other.address)) {
+      auto server = std::make_shared<relay::BackendPlan>();
+      server->host = address.value().host;
+      server->port = address.value().port;
+      server->path = address.value().path;
+      others.push_back({std::move(server), other.pool});
+    }
   }
-  return refusals;
+  return aliases_of(servers, others,
+                    {.protocol = cluster::Protocol::kMemcached,
+                     .timeout = std::chrono::seconds(2),
+                     .interruption = std::move(interruption)});
 }
 
 SweptServer sweep_orphans(const OrphanFinder& finder, const SweepOptions& order) {

@@ -24,7 +24,8 @@ struct SweepOptions {
   /// 0 for no limit. Only for Redis: a memcached holds locks while its listing waits.
   uint64_t keys_per_second = 0;
   base::Duration timeout{};  ///< time limit of each reply
-  /// Returns why the sweep must end now, or nullopt. Called before each deletion, too.
+  /// Returns why the sweep must end now, or nullopt. Called before each deletion, too, and
+  /// on any thread.
   std::function<std::optional<std::string>()> interruption;
   /// Redis: a later migration ends a connection of this name, so a frozen sweep cannot delete the
   /// keys that it brings. May be empty.
@@ -49,6 +50,12 @@ struct SweptServer {
 std::vector<std::optional<std::string>> find_aliases(const std::vector<OrphanFinder>& finders,
                                                      const std::vector<ServerInUse>& others,
                                                      const SweepOptions& order);
+
+/// Works like find_aliases() for memcached, but an address of `in_use` that is down counts as
+/// another server. A pool that only other proxies serve is asked without a login.
+std::vector<std::optional<std::string>> find_cache_aliases(
+    const std::vector<const relay::BackendPlan*>& servers, const std::vector<ServerInUse>& in_use,
+    std::function<std::optional<std::string>()> interruption);
 
 /// Deletes nothing on a server that has, by its mark or its keys, the data of another server.
 SweptServer sweep_orphans(const OrphanFinder& finder, const SweepOptions& order);
