@@ -11,6 +11,7 @@ import unittest.mock
 from harness import main, run, slow, wait_until
 from harness.links import Links
 from harness.shards import ShardsTest
+from harness.tcp import TcpRelay
 from harness.threads import Background
 from memcached.cache_client import DELETE, DELETEQ, FLUSH, GET, INCREMENT, SASL, SET, SETQ, TOUCH, Cache
 
@@ -311,6 +312,23 @@ class MemcachedShards(ShardsTest):
         (member,) = self.found_with_shards([servers], "async", wait=False, protocol="memcached")
         wait_until(lambda: "refuses flush_all" in member.get("/api/v1/status")[1], "the refusal")
         self.assertEqual(self.counting(member), {servers[0].address})
+
+    def test_a_server_that_has_another_address_in_any_pool_is_not_emptied(self):
+        primary, shared, own = [self.memcached() for _ in range(3)]
+        for server in primary, shared:
+            self.cache(server).set(b"k", b"1")
+        aliases = {"p": TcpRelay(self, primary.address), "q": TcpRelay(self, shared.address)}
+        self.other_pools = {"q": {"protocol": "memcached", "backends": [shared.address]}}
+        shard = [primary, *aliases.values(), own]
+        (member,) = self.found_with_shards([shard], "async", wait=False, protocol="memcached")
+        for pool in aliases:
+            wait_until(lambda: f"another address, in pool {pool}" in member.get("/api/v1/status")[1], "the refusal")
+        self.wait_for_copies(member, [[primary, own]])
+        self.assertEqual(self.counting(member), {primary.address, own.address})
+        self.assertEqual([self.cache(one).get([b"k"]) for one in (primary, shared)], [{b"k": b"1"}] * 2)
+        aliases["q"].target = self.memcached().address
+        aliases["q"].cut_all()
+        wait_until(lambda: len(self.shards(member)[0]["replicas"]) == 2, "the other server to join", 40)
 
     @slow
     def test_large_values_are_forgotten_also_if_they_are_gathered_or_not_copied(self):
