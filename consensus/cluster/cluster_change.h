@@ -400,6 +400,7 @@ struct BeginMigration {
   OrphanPolicy orphans = OrphanPolicy::kRefuse;
   bool skips_saves = false;
   bool is_forced = false;
+  bool has_one_database = false;
 };
 /// A runner takes a migration over, begins an attempt, pauses, resumes, cuts over, or gives the
 /// migration up for another runner. Applied::epoch is the migration's new epoch.

@@ -183,7 +183,8 @@ struct Format {
   static void fields(auto& io, Is<Migration> auto& m) {
     io(m.id, m.epoch, m.state, m.runner, m.max_pause_ms, m.orphans, m.has_copies, m.other,
        m.off_ring, m.servers, m.cancel_reason, m.progress);
-    if (io.version() >= 4) io(m.cutover_epoch, m.skips_saves, m.is_forced, m.lost_nodes);
+    if (io.version() >= 4)
+      io(m.cutover_epoch, m.skips_saves, m.is_forced, m.lost_nodes, m.has_one_database);
   }
   static void fields(auto& io, Is<EndedMigration> auto& m) { io(m.id, m.is_done, m.progress); }
   static void fields(auto& io, Is<Orphans> auto& m) { io(m.since, m.count); }
@@ -357,7 +358,7 @@ struct Format {
   static void fields(auto& io, Is<AllowScript> auto& m) { io(m.pool, m.name); }
   static void fields(auto& io, Is<BeginMigration> auto& m) {
     io(m.pool, m.from, m.ring, m.added, m.max_pause_ms, m.orphans);
-    if (io.version() >= 4) io(m.skips_saves, m.is_forced);
+    if (io.version() >= 4) io(m.skips_saves, m.is_forced, m.has_one_database);
   }
   static void fields(auto& io, Is<SetMigrationState> auto& m) {
     io(m.pool, m.epoch, m.state, m.runner, m.has_copies, m.servers);

@@ -39,7 +39,7 @@
 //                     PoolSpec::is_becoming_none, Pool::removed_view, Shard::was_none,
 //                     NoteOrphans with since 0
 //                     Migration::cutover_epoch, skips_saves, is_forced and lost_nodes,
-//                     LossCause::kMigration, MigrationProgress::saving
+//                     LossCause::kMigration, MigrationProgress::saving, Migration::has_one_database
 //                     AcknowledgeLosses, Losses::acknowledged and dropped, Loss::is_expected,
 //                     LossFindings::bounds, Pool::ring_changes
 //                     RequestSave, NoteSave, Backend::saves (changes/saves.h)

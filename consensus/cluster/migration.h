@@ -102,6 +102,8 @@ struct Migration {
   bool is_forced = false;    ///< a target may persist less than a source
   /// The targets for which a Loss is recorded.
   std::vector<std::string> lost_nodes{};
+  /// The proxy that made the plan had a `db` in its file. The runner's file may lack it.
+  bool has_one_database = false;
 
   bool is_before_cutover() const {
     return state == MigrationState::kCopying || state == MigrationState::kPaused;

@@ -481,13 +481,14 @@ bool Process::check_db_zero() {
   for (const auto& [pool, verdict] : control::check_db_zero(settings_)) {
     // A refused upgrade costs nothing, because the old process goes on.
     if (is_upgrade || (verdict.has_keys && may_refuse_restart)) {
-      return cannot_start("clients would not find their keys",
-                          {{"pool", pool},
-                           {"why", verdict.text},
-                           {"hint", std::string("remove db = 0 from the file. If the pool's "
-                                                "clients use only database 0, ") +
-                                        (is_upgrade ? "write it again after the upgrade, and reload"
-                                                    : "give quorate run --allow-hidden-keys")}});
+      return cannot_start(
+          "clients would not find their keys",
+          {{"pool", pool},
+           {"why", verdict.text},
+           {"hint", std::string("remove db = 0 from the file. If the pool's "
+                                "clients use only database 0, ") +
+                        (is_upgrade ? "write it again after the upgrade, and reload each proxy"
+                                    : "give quorate run --allow-hidden-keys")}});
     }
     if (!verdict.has_keys) continue;
     common::log_warn("pool hides databases",

@@ -148,7 +148,7 @@ ClusterVersion version_needed(const SetShard& change) {
 }
 
 ClusterVersion version_needed(const BeginMigration& change) {
-  if (change.skips_saves || change.is_forced) return 4;
+  if (change.skips_saves || change.is_forced || change.has_one_database) return 4;
   return std::max<ClusterVersion>(
       {3, version_needed(change.from.placement), version_needed(change.ring.placement)});
 }

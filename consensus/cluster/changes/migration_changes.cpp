@@ -206,7 +206,8 @@ void begin_migration(ClusterMap& map, Pool& pool, const BeginMigration& change) 
                                .other = change.ring,
                                .off_ring = holders_only_in(change.ring, ring_of(map, pool)),
                                .skips_saves = change.skips_saves,
-                               .is_forced = change.is_forced};
+                               .is_forced = change.is_forced,
+                               .has_one_database = change.has_one_database};
     for (const BackendSpec& spec : change.added)
       add_backend(map, pool.serial, spec, BackendState::kJoining);
   });

@@ -27,6 +27,12 @@ bool keeps_clients_in_one(const relay::ServingPlan& plan, const relay::PoolPlan&
   });
 }
 
+/// Returns true if the plan of a running migration has promised to leave the other databases alone.
+bool migrates_one_database(const cluster::ClusterMap& map, const relay::PoolPlan& pool) {
+  const cluster::Pool* agreed = map.find_pool(pool.name);
+  return agreed != nullptr && agreed->migration && agreed->migration->has_one_database;
+}
+
 /// Returns a field of a line of CLIENT LIST. No value has a space.
 std::string_view client_field(std::string_view line, std::string_view name) {
   while (!line.empty()) {
@@ -190,7 +196,8 @@ OrphanFinder::OrphanFinder(std::shared_ptr<const relay::BackendPlan> backend, co
       address_(config::Address{server_->host, server_->port, server_->path}.text()),
       now_(share_in(*now)),
       after_(share_in(*after)),
-      has_one_database_(server_->has_one_database() || keeps_clients_in_one(*now, *now_.pool)) {
+      has_one_database_(server_->has_one_database() || keeps_clients_in_one(*now, *now_.pool) ||
+                        migrates_one_database(map, *now_.pool)) {
   std::set<cluster::BackendSerial> served;
   for (const auto& other : now->backends) {
     if (other == nullptr) continue;
@@ -291,8 +298,8 @@ std::optional<std::string> OrphanFinder::refusal_by_clients(
     return fmt::format(
         "a client of another program ({}) uses database {} of {}, and that backend has no `db`, so "
         "the keys of each database count as the pool's. If the pool's clients use only database "
-        "0, write db = 0 in its backends. Otherwise move that program's keys to another server, or "
-        "let it use the pool",
+        "0, write db = 0 in its backends, and reload each proxy. Otherwise move that program's "
+        "keys to another server, or let it use the pool",
         redis::sanitized(client_field(line, "addr")), *database, server_->label);
   }
   return std::nullopt;

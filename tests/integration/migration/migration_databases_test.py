@@ -38,6 +38,16 @@ class Databases(MigrationTest):
                 self.assertEqual(client.ask(*words), b"ERR DB index is out of range")
         self.assertEqual([len(keys_on(server, 1)) for (server,) in servers], [100] * 3)
 
+    def test_a_runner_whose_file_lacks_the_db_of_the_plan_leaves_the_other_databases_alone(self):
+        (first,), (second,) = self.nodes(2)
+        self.foreign_client(first)
+        (a,) = self.found_with_nodes([[first]])
+        self.fill(a, 200)
+        b = self.join("b", [a], {"backends": [{"address": first.address, "db": 0}]}, role="observer")
+        b.proxy.wait_until_ready()
+        self.ok(b.cli("backend", "add", second.address, "--yes"))
+        self.assertEqual((self.missing(a, 200), len(keys_on(first, 1)), keys_on(second, 1)), ([], 100, set()))
+
     @slow
     def test_a_written_db_0_stops_the_plan_while_an_older_proxy_would_ignore_it(self):
         (first,), (second,) = self.nodes(2)

@@ -19,6 +19,17 @@ namespace quorate::control {
 
 namespace {
 
+/// Each proxy takes `db` from its own file, so a migration carries the limit of its plan.
+void keep_to_one_database(OperatorCommand& command, const cluster::ClusterMap& map,
+                          const relay::ServingPlan& plan) {
+  const relay::PoolPlan* pool = plan.pool_named(command.pool);
+  if (map.cluster_version < 4 || pool == nullptr || !plan.names_databases(*pool)) return;
+  for (group::Request& step : command.steps) {
+    auto* begin = std::get_if<cluster::BeginMigration>(std::get_if<cluster::Change>(&step));
+    if (begin != nullptr) begin->has_one_database = true;
+  }
+}
+
 /// Returns a refusal if the command removes a voter, and too few of the others run. The cluster
 /// could then not even undo the removal. The leader ends the session of a member that is down.
 std::optional<std::string> refusal_for_voters(const OperatorCommand& command,
@@ -209,6 +220,7 @@ base::Result<OperatorCommand, std::string> ChangeApi::command_of(const std::stri
   auto parsed = parse_operator_command(body, topology_.map(), admission_.returned(topology_.map()),
                                        &settings_);
   if (!parsed.ok()) return parsed;
+  keep_to_one_database(parsed.value(), topology_.map(), topology_.plan());
   const OperatorCommand& command = parsed.value();
   for (const auto& why :
        {resolver_.refusal_for(command), refusal_for_removal(command),
