@@ -93,8 +93,10 @@ std::optional<std::string> refusal_for_events(std::span<const ComparedServer> se
     }
     if (model == nullptr || has_enough) continue;
     return fmt::format(
-        "{} has {} \"{}\", and {} has \"{}\". Subscribers would miss events: give it the same",
-        server.address, kEventsSetting, *own, model->address, *told_value(*model, kEventsSetting));
+        "{} has {} \"{}\", and {} has \"{}\". Subscribers would miss events, so set the second "
+        "value at {}",
+        server.address, kEventsSetting, *own, model->address, *told_value(*model, kEventsSetting),
+        server.address);
   }
   return std::nullopt;
 }

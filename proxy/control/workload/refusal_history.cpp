@@ -32,8 +32,8 @@ const char* remedy_for(link::RefusalReason reason) {
     case kLeases:
       return "list these keys in lease_except, or take their entry out of lease_prefixes";
     case kDatabase:
-      return "let all clients select the number of the pool's setting `database`. With db = 0 in "
-             "the backends, its removal also serves the other databases";
+      return "let all clients select the number of the pool's setting `database`. Or remove db = 0 "
+             "from the backends, if they have it, and no other program uses their databases";
     case kAdminCommand:
       return "if the client should administer the servers, grant that in `users`, or for memcached "
              "by operator_commands";

@@ -64,9 +64,10 @@ void describe_target(const std::string& label, const NodeItems& node, bool is_es
                      std::vector<std::string>& lines) {
   if (node.room) {
     const auto bytes = static_cast<uint64_t>(node.arriving_bytes);
-    lines.push_back(fmt::format("{} receives {} with about {}, and has room for {}{}", label,
-                                keys_text(node.arriving, is_estimate), base::format_bytes(bytes),
-                                base::format_bytes(*node.room),
+    // `bytes` of memcached's stats leaves out the unused parts of its slabs.
+    lines.push_back(fmt::format("{} receives {} with about {}, and has room for at most {}{}",
+                                label, keys_text(node.arriving, is_estimate),
+                                base::format_bytes(bytes), base::format_bytes(*node.room),
                                 bytes > *node.room ? ", so it will evict items" : ""));
   }
   if (!node.room || node.is_busy) {

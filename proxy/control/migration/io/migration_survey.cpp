@@ -219,11 +219,13 @@ class Surveyor {
     const auto refusal = site_.servers[index].refusal_by_clients(clients, sizes);
     if (refusal && survey_.refusal.empty()) survey_.refusal = *refusal;
     const bool has_only_first = node.server().has_written_db && node.server().database == 0;
-    if (!site_.has_markers && has_only_first && !sizes.empty() && sizes.rbegin()->first != 0) {
-      refuse(fmt::format(
+    const bool has_further = !sizes.empty() && sizes.rbegin()->first != 0;
+    if (!site_.has_markers && has_only_first && has_further && survey_.refusal.empty()) {
+      survey_.refusal = fmt::format(
           "{} has keys in database {}, which a proxy of release 0.3.0 would use and move despite "
-          "db = 0. Upgrade all proxies first",
-          node.server().label, sizes.rbegin()->first));
+          "db = 0. Upgrade all proxies first, and wait until quorate status shows cluster "
+          "version 4",
+          node.server().label, sizes.rbegin()->first);
     }
     const uint64_t writers = direct_writers(clients, site_.servers[index]);
     if (writers != 0 && node.node().is_owner) {
