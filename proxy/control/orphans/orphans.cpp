@@ -85,6 +85,18 @@ base::Result<const relay::PoolPlan*, admin::SweepRefusal> pool_to_sweep(
   return pool;
 }
 
+bool adds_db_to_migration(const cluster::ClusterMap& map, const relay::ServingPlan& plan,
+                          const relay::PoolPlan& pool) {
+  const cluster::Pool* agreed = map.find_pool(pool.name);
+  if (map.cluster_version < 4 || agreed == nullptr || !agreed->migration) return false;
+  if (!agreed->migration->is_before_cutover() || agreed->migration->has_one_database) return false;
+  // A migration from before cluster version 4 has no such note, but all proxies obey any other db.
+  return std::ranges::any_of(pool.nodes, [&](cluster::BackendId node) {
+    const relay::BackendPlan& server = *plan.backends[node];
+    return !pool.is_off_ring(node) && server.has_written_db && server.database == 0;
+  });
+}
+
 std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::ServingPlan& now,
                                         const relay::ServingPlan& after,
                                         const cluster::ClusterMap& map) {

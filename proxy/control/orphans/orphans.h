@@ -43,6 +43,10 @@ struct ServerInUse {
   std::string address{};  ///< from the map; only without `server`
 };
 
+/// Returns true if `plan` has `db = 0`, while the pool's migration was planned for all databases.
+bool adds_db_to_migration(const cluster::ClusterMap& map, const relay::ServingPlan& plan,
+                          const relay::PoolPlan& pool);
+
 /// The situation in which an operator asks for a sweep.
 struct SweepSituation {
   bool deletes = false;

@@ -48,6 +48,18 @@ class Databases(MigrationTest):
         self.ok(b.cli("backend", "add", second.address, "--yes"))
         self.assertEqual((self.missing(a, 200), len(keys_on(first, 1)), keys_on(second, 1)), ([], 100, set()))
 
+    def test_a_runner_whose_file_adds_a_db_to_the_plan_leaves_no_database_behind(self):
+        (first,), (second,) = self.nodes(2)
+        (a,) = self.found("a", {"backends": [{"address": first.address, "db": 0}]})
+        b = self.join("b", [a], {"backends": [first.address]}, role="observer")
+        b.proxy.wait_until_ready()
+        with Resp(b.proxy.address()) as client:
+            client.ask_all([("SELECT", 1), *(("SET", number, "v") for number in range(100))])
+            self.ok(b.cli("backend", "add", second.address, "--yes", "--no-wait"))
+            wait_until(lambda: "the same db" in b.cli("pool", "migration").stdout, "the problem")
+            self.ok(b.cli("pool", "migration", "--cancel", "--yes"))
+            self.assertEqual(client.ask("EXISTS", *range(100)), 100)
+
     @slow
     def test_a_written_db_0_stops_the_plan_while_an_older_proxy_would_ignore_it(self):
         (first,), (second,) = self.nodes(2)

@@ -36,6 +36,12 @@ MigrationSite::MigrationSite(const cluster::ClusterMap& map, const cluster::Pool
     client_command = names("CLIENT");
     config_command = names("CONFIG");
   }
+  if (adds_db_to_migration(map, *serving, *pool)) {
+    refusal = "the runner's file has db = 0 for pool " + pool->name +
+              ", but the plan was made without it, so the keys of the other databases would stay "
+              "behind. Cancel, and give all proxies the same db";
+    return;
+  }
   const std::vector<OrphanFinder> finders = OrphanFinder::of_pool(pool->id, serving, serving, map);
   const auto finder_of = [&](const std::string& node) {
     return std::ranges::find(finders, cluster::server_of_node(map, agreed, node)->serial,
