@@ -81,8 +81,8 @@ struct ActionWriter {
     log_in(acceptor::to_text(action.password));
     // The server makes no event between the two commands. The attempt is named without its secret.
     const uint32_t attempt = ring::md5(acceptor::to_text(action.password)).front();
-    commands.add(
-        {"PUBLISH", kEventChannel, std::string(kSwitchoverMarker) + std::to_string(attempt)});
+    const std::string marker = std::string(kSwitchoverMarker) + std::to_string(attempt);
+    if (action.publishes) commands.add({"PUBLISH", kEventChannel, marker});
     commands.add({"FAILOVER", "TO", other.host, std::to_string(other.port), "TIMEOUT",
                   std::to_string(action.timeout_ms)});
   }
@@ -156,6 +156,8 @@ CommandResult read_command_result(const failover::ServerCommand& command, const 
     if (!parsed) return {};
     const wire::RespTree& reply = *parsed;
     const std::string& name = commands.names[at];
+    if (reply.is_error() && name == "PUBLISH")
+      return {.end = CommandEnd::kOvertaken, .refuses_marker = true};
     if (reply.is_error()) return refusal_of(command, name, reply.text);
     if (name == "MULTI") first_queued = at + 1;
     if (name != "EXEC") continue;

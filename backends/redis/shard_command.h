@@ -19,7 +19,8 @@ struct ReplicationAddress {
 
 struct CommandResult {
   failover::CommandEnd end = failover::CommandEnd::kUnknown;
-  std::string error{};  ///< for kRefused; never has the command's password
+  std::string error{};          ///< for kRefused; never has the command's password
+  bool refuses_marker = false;  ///< the transaction has not run, because PUBLISH was refused
 };
 
 /// Returns the other server that the command names, or 0.

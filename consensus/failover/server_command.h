@@ -67,11 +67,12 @@ struct ForgetPassword {};
 struct Detach {};
 
 /// Announce · CONFIG SET masteruser quorate-replica · CONFIG SET masterauth PASSWORD ·
-/// FAILOVER TO HOST PORT TIMEOUT TIMEOUT_MS
+/// PUBLISH ~q:e:events MARKER · FAILOVER TO HOST PORT TIMEOUT TIMEOUT_MS
 struct FailoverTo {
   cluster::BackendSerial failover_target{};
   cluster::Nonce password;
   uint32_t timeout_ms = 0;
+  bool publishes = true;
 };
 
 /// FAILOVER ABORT

@@ -3,13 +3,15 @@
 import collections
 
 import harness
-from harness import newer_redis, older_redis, slow, wait_until
+from harness import newer_redis, older_redis, slow, valkey, wait_until
 from harness.links import Links
 from harness.resp import Resp
 from harness.shard_faults import ask
 from harness.shards import ShardsTest
 
 EVENTS = ["--notify-keyspace-events", "KEA", "--hz", "500", "--enable-debug-command", "yes"]
+# This fills the servers, but not the replication backlog.
+LARGE_VALUE = "redis.call('SETRANGE', KEYS[1], 4000, 'v') redis.call('EXPIRE', KEYS[1], 1000)"
 
 
 class Switchover(ShardsTest):
@@ -78,6 +80,10 @@ class Switchover(ShardsTest):
     def test_a_subscriber_of_del_hears_of_no_expiry_with_a_new_redis(self):
         self.expire_all_the_time("all", program=newer_redis("8.8"))
 
+    @slow
+    def test_a_subscriber_of_del_hears_of_no_expiry_with_valkey(self):
+        self.expire_all_the_time("async", program=valkey())
+
     def learn_late(self, consistency):
         self.begin(consistency)
         subscriber = self.subscriber("PSUBSCRIBE", "__keyspace@0__:*")
@@ -100,6 +106,37 @@ class Switchover(ShardsTest):
     @slow
     def test_a_proxy_that_learns_late_passes_expired_on_under_all(self):
         self.learn_late("all")
+
+    def test_a_primary_that_refuses_the_marker_still_switches_over(self):
+        self.begin("async")
+        ask(self.primary, "ACL", "SETUSER", "default", "resetchannels", "&~q:e:leader")
+        self.switch_over()
+
+    @slow
+    def test_each_eviction_has_one_event(self):
+        self.begin("async", options=[*EVENTS, "--maxmemory", "4mb", "--maxmemory-policy", "volatile-random"])
+        subscriber = self.subscriber("SUBSCRIBE", "__keyevent@0__:del", "__keyevent@0__:evicted")
+        subscriber.read()
+        keys = []
+
+        def write_more():
+            more = [b"k%d" % number for number in range(len(keys), len(keys) + 20)]
+            self.client.ask_all([("EVAL", LARGE_VALUE, 1, key) for key in more])
+            keys.extend(more)
+
+        def evictions():
+            exist = self.client.ask_all([("EXISTS", key) for key in keys])
+            return {(b"__keyevent@0__:evicted", key) for key, one in zip(keys, exist) if not one}
+
+        while len(keys) < 1000:
+            write_more()
+        self.a.change(**{"do": "backend drain", "name": self.primary.address})
+        wait_until(lambda: write_more() or self.primary_of(self.a, self.servers) is not self.primary, "the switchover")
+        write_more()
+        before, events, after = evictions(), self.heard(subscriber), evictions()
+        self.assertTrue(before)
+        self.assertEqual((before - set(events), set(events) - after), (set(), set()))
+        self.assertEqual(len(events), len(set(events)))
 
 
 if __name__ == "__main__":

@@ -280,7 +280,10 @@ void ServerRequests::command(Server& server, const failover::ServerCommand& comm
                                !failover_target->second.announced_host.empty();
     other.host = is_switchover ? failover_target->second.announced_host : host;
   }
-  const redis::Pipeline commands = redis::commands_of(command, own, other, server.names);
+  failover::ServerCommand sent = command;
+  if (auto* failover_to = std::get_if<failover::FailoverTo>(&sent.action))
+    failover_to->publishes = !std::exchange(server.refuses_marker, false);
+  const redis::Pipeline commands = redis::commands_of(sent, own, other, server.names);
   async_client_.set_timeout(server.connection, kTimeout);
   async_client_.ask(
       server.connection, commands.bytes, commands.count(),
@@ -307,6 +310,11 @@ void ServerRequests::end_command(Server& server, const redis::CommandResult& res
   const failover::ServerAction& action =
       std::get<failover::ServerCommand>(server.request.what).action;
   const std::string text = std::visit(ActionText(), action);
+  if (result.refuses_marker) {
+    server.refuses_marker = true;
+    common::log_warn("server refused PUBLISH, so the switchover closes the subscribers of events",
+                     {{"pool", server.pool}, {"backend", server.address}});
+  }
   if (result.end == CommandEnd::kDone) {
     server.last_failure.clear();
     const bool fences = std::holds_alternative<failover::KillClients>(action);

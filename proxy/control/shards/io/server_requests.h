@@ -58,10 +58,11 @@ class ServerRequests {
     base::Instant tried_at{};
     base::Instant next_trial{};
     bool is_named = false;
-    bool is_fenced = false;     ///< the earlier connections of leaders are killed
-    bool is_watched = false;    ///< the WATCH of the last poll still stands
-    bool is_asked = false;      ///< `request` has no answer yet
-    bool is_postponed = false;  ///< `request` waits until this proxy may connect
+    bool is_fenced = false;       ///< the earlier connections of leaders are killed
+    bool is_watched = false;      ///< the WATCH of the last poll still stands
+    bool is_asked = false;        ///< `request` has no answer yet
+    bool is_postponed = false;    ///< `request` waits until this proxy may connect
+    bool refuses_marker = false;  ///< so the next FailoverTo publishes none
     failover::ServerRequest request;
     std::string last_failure;  ///< of a command; a repetition is not logged
   };
