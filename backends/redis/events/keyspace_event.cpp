@@ -150,9 +150,10 @@ std::optional<std::string> marked_read(std::span<const std::string_view> words) 
   return command_of({"EVAL", script, "1", words[key]}, words);
 }
 
-void OwnEvents::on_marker(std::string_view text) {
+bool OwnEvents::on_marker(std::string_view text) {
   key_.reset();
   if (text.starts_with(kBeginOfOwn)) key_ = text.substr(kBeginOfOwn.size());
+  return key_.has_value();
 }
 
 bool OwnEvents::is_own(const KeyspaceEvent& event) {

@@ -69,8 +69,8 @@ std::optional<std::string> marked_read(std::span<const std::string_view> words);
 /// Finds the events of these scripts among the messages of one server.
 class OwnEvents {
  public:
-  /// Takes each message of kEventChannel.
-  void on_marker(std::string_view text);
+  /// Takes each message of kEventChannel. Returns true if a script begins.
+  bool on_marker(std::string_view text);
   /// Takes each event. An expiry that the script has only noticed is not its own.
   bool is_own(const KeyspaceEvent& event);
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "backends/redis/events/keyspace_event.h"
 #include "backends/wire/key_walk.h"
 #include "proxy/redis/common/hidden_keys.h"
 #include "proxy/relay/shared/reserved_keys.h"
@@ -33,9 +34,7 @@ bool names_key_with(const Command& command, std::string_view prefix) {
 
 }  // namespace
 
-bool ReservedKeyFilter::is_needed(const PoolPlan& pool) const {
-  return !pool.is_quorum() && relay::has_reserved_keys(pool);
-}
+bool ReservedKeyFilter::is_needed(const PoolPlan& pool) const { return !pool.is_quorum(); }
 
 DispatchResult ReservedKeyFilter::run(const Command& command, const Next& next) {
   Session& session = command.session;
@@ -51,9 +50,11 @@ DispatchResult ReservedKeyFilter::run(const Command& command, const Next& next) 
       names_key_with(command, cluster::kReservedKeyPrefix)) {
     return replies_.refuse_and_abort(session, relay::kReservedInCluster);
   }
-  if (command.spec.id == wire::RedisCommand::kPublish && pool.is_ack_channel(command.arguments[1]))
+  if (command.spec.id == wire::RedisCommand::kPublish &&
+      (pool.is_ack_channel(command.arguments[1]) || command.arguments[1] == kEventChannel)) {
     return replies_.refuse_and_abort(session,
                                      "ERR channels that begin with ~q:e: belong to quorate");
+  }
   std::string script;
   if (!append_hiding_script(relay_, command, command.arguments, script)) return next(command);
   return next({session, command.spec, command.arguments, script});

@@ -58,7 +58,7 @@ OrWait<Feeds::Verdict> Feeds::subscribe(Session& session, std::string& refusal) 
       if (!belongs(topic, backend)) continue;
       if (feed.subscribe_of(number) == 0) send_subscribe(backend, feed, topic);
       const auto error = feed.errors.find(number);
-      if (error == feed.errors.end()) continue;
+      if (error == feed.errors.end() || shards_.is_standby(backend)) continue;
       refusal = error->second;
       return Verdict::kRefused;
     }
@@ -277,8 +277,16 @@ void Feeds::catch_up(Backend& backend, Feed& feed) {
 }
 
 void Feeds::subscribe_to_event_markers(Backend& backend, Feed& feed) {
-  if (has_events(backend.pool()) && !std::exchange(feed.gets_event_markers, true))
-    send(backend, feed, {"SUBSCRIBE", kEventChannel});
+  if (!has_events(backend.pool()) || feed.event_markers != 0) return;
+  send(backend, feed, {"SUBSCRIBE", kEventChannel});
+  feed.event_markers = feed.asked;
+}
+
+// A refused topic without subscribers gets none, unless a standby has refused it: see subscribe().
+bool Feeds::has_refused_topic(const Feed& feed) const {
+  return std::ranges::any_of(feed.errors, [this](const auto& refused) {
+    return !topics_[refused.first].subscribers.empty();
+  });
 }
 
 void Feeds::send_subscribe(Backend& backend, Feed& feed, const Topic& topic) {
@@ -371,6 +379,10 @@ void Feeds::check_timeouts(Backend& backend) {
     return relay_.turn.wake_in(link.times.not_before - relay_.turn.now());
   }
   Feed& feed = feed_of(backend);
+  if (!feed.errors.empty() && shards_.is_standby(backend)) {
+    if (has_refused_topic(feed)) return relay_.closer.drop(link, relay::LinkLoss::kGreeting);
+    relay_.turn.wake_in(kSilentFeed);
+  }
   const base::Duration timeout = backend.limits().wait_limit();
   if (feed.asked == feed.answered) return;
   if (feed.answered < feed.timed) {
@@ -450,7 +462,8 @@ void Feeds::on_message(const Backend& backend, const FeedMessage& message) {
   if (message.kind != TopicKind::kShard) {
     if (is_own_channel(pool, channel)) {
       if (message.kind != TopicKind::kChannel) return;
-      if (channel == kEventChannel) feed_of(backend).own_events.on_marker(message.payload);
+      if (channel == kEventChannel)
+        on_event_marker(relay_.backends[backend.number()], message.payload);
       events_.on_own_message(backend, channel, message.payload);
       return shards_.on_own_message(backend, channel, message.payload);
     }
@@ -467,6 +480,15 @@ void Feeds::on_message(const Backend& backend, const FeedMessage& message) {
   fan_out_.deliver(*topic, message.bytes);
 }
 
+// A client's script can forge a marker that has no end. But each script ends before the next reply.
+void Feeds::on_event_marker(Backend& backend, std::string_view text) {
+  Feed& feed = feed_of(backend);
+  if (!feed.own_events.on_marker(text) || feed.answered != feed.asked) return;
+  bytes_.clear();
+  wire::append_command(bytes_, {wire::own_spelling("PING")});
+  send_quietly(backend, bytes_);
+}
+
 void Feeds::pass_on(const Backend& backend, std::string_view event, bool is_from_replica) {
   if (shards_.merges(backend)) return shards_.on_message(backend, event, true);
   // A server that has left its shard, or the pool, is not merged any more.
@@ -477,6 +499,9 @@ void Feeds::on_answered(Feed& feed, Backend& backend, std::string_view error) {
   if (feed.answered == feed.asked) return;  // the server sent a reply without a request
   ++feed.answered;
   feed.oldest = relay_.turn.now();
+  feed.own_events = {};
+  // The next SUBSCRIBE tries again.
+  if (feed.answered == feed.event_markers && error.starts_with("BUSY")) feed.event_markers = 0;
   if (!feed.subscribing.empty() && feed.subscribing.front().first == feed.answered) {
     const uint32_t topic = feed.subscribing.front().second;
     feed.subscribing.pop_front();
@@ -491,11 +516,7 @@ void Feeds::on_answered(Feed& feed, Backend& backend, std::string_view error) {
   events_.on_answered(backend, feed.answered);
   shards_.on_answered(backend, feed.answered);
   if (feed.answered != shards_.open_request(backend)) return;
-  // A refused topic without subscribers gets none: see subscribe().
-  const bool lacks_topic = std::ranges::any_of(feed.errors, [this](const auto& refused) {
-    return !topics_[refused.first].subscribers.empty();
-  });
-  shards_.on_confirmed(backend, error.empty() && !lacks_topic);
+  shards_.on_confirmed(backend, error.empty() && !has_refused_topic(feed));
 }
 
 }  // namespace quorate::redis

@@ -98,7 +98,7 @@ class Feeds final : public Receiver {
   /// Returns true if a SUBSCRIBE may have been answered that this backend has not confirmed.
   bool lacks_topics(const link::Backend& backend) {
     const Feed& feed = feed_of(backend);
-    return feed.answered < feed.skipped || feed.behind;
+    return feed.answered < feed.skipped || feed.behind || has_refused_topic(feed);
   }
 
   /// Sends PING or AUTH on an open feed. The reply is dropped, and has no time limit.
@@ -135,8 +135,8 @@ class Feeds final : public Receiver {
     std::optional<std::pair<TopicKind, std::string>> behind;
     std::string held;               // a message that arrives in pieces
     base::Reservation reservation;  // for the copies of `held`
-    bool is_too_long = false;  // that message exceeds a subscriber's output limit, or max_memory
-    bool gets_event_markers = false;
+    bool is_too_long = false;    // that message exceeds a subscriber's output limit, or max_memory
+    uint64_t event_markers = 0;  // the number of the SUBSCRIBE of kEventChannel, or 0
     OwnEvents own_events;
 
     uint64_t subscribe_of(uint32_t topic) const {
@@ -151,6 +151,8 @@ class Feeds final : public Receiver {
   /// Returns false if the session must wait, because a switchover is running.
   bool prepare_for_events(const Session& session);
   void subscribe_to_event_markers(link::Backend& backend, Feed& feed);
+  void on_event_marker(link::Backend& backend, std::string_view text);
+  bool has_refused_topic(const Feed& feed) const;
   /// Returns false if the feed cannot be opened now.
   bool open_feed(link::Backend& backend);
   bool is_broadcast(uint32_t pool, std::string_view channel, const link::Backend& from) const;

@@ -114,6 +114,13 @@ void ShardFeeds::adopt(Shard& shard, const PoolPlan& pool, const relay::ShardPla
                       .max_bytes = fan_out_.max_waiting_bytes(pool.shards.size()),
                       .max_wait = shard.max_wait,
                       .on_promotion = shard.has_standbys ? keep_late_messages : nullptr});
+  const bool has_ended =
+      std::exchange(shard.is_switching_over, plan.is_switching_over) && !plan.is_switching_over;
+  if (!has_ended || !shard.has_standbys) return;
+  // A standby that lacks the marker has not taken over, and may be slow for a long time.
+  for (const cluster::BackendId id : std::span(shard.servers).subspan(1)) {
+    if (servers_[id].switchover_marker != shard.switchover_marker) shard.merger.remove(id);
+  }
 }
 
 void ShardFeeds::end(Shard& shard, std::string_view name) {
@@ -222,6 +229,7 @@ void ShardFeeds::on_switchover(Shard& shard, const link::Backend& backend, std::
       fan_out_.close_keyspace_subscribers(shard.pool);
   }
   if (is_standby(backend) && feeds_.lacks_topics(backend)) merger.remove(backend.number());
+  servers_[backend.number()].switchover_marker = shard.switchover_marker;
   merger.on_marker(backend.number(), shard.switchover_marker);
   run(shard);
 }

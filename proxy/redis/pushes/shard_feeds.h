@@ -78,6 +78,7 @@ class ShardFeeds {
     cluster::PoolId pool{};
     std::vector<cluster::BackendId> servers;  // the primary, and then the awaited replicas
     bool has_standbys = false;
+    bool is_switching_over = false;
     FeedMerger merger;
     std::string switchover;  // the text of the last such marker, and its number for `merger`
     FeedMerger::Marker switchover_marker = 0;
@@ -90,6 +91,7 @@ class ShardFeeds {
   struct Server {
     Shard* shard = nullptr;
     uint64_t request = 0;
+    FeedMerger::Marker switchover_marker = 0;  // the last one that the feed has brought
     bool gets_markers = false;
     bool has_refused = false;  // on_time() closes the feed
   };
