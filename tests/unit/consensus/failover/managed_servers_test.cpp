@@ -29,6 +29,19 @@ TEST_CASE_FIXTURE(ScriptedShard, "a primary that has lost its mark gets no FAILO
   CHECK_FALSE(has_got<FailoverTo>(kA));
 }
 
+TEST_CASE_FIXTURE(ScriptedShard, "FAILOVER waits for the end of a migration's pause") {
+  open_with_replica();
+  pass(1s);
+  pool().migration.emplace().state = cluster::MigrationState::kPaused;
+  map.backends.at(kA).state = cluster::BackendState::kDraining;
+  shard().failover_target = kB;
+  pass(1s);
+  CHECK_FALSE(has_got<FailoverTo>(kA));
+  pool().migration.reset();
+  pass(1s);
+  CHECK(has_got<FailoverTo>(kA));
+}
+
 TEST_CASE_FIXTURE(ScriptedShard, "a FAILOVER that does not end is aborted") {
   open();
   a.is_switching_over = true;

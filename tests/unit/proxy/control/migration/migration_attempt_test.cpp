@@ -109,6 +109,16 @@ TEST_CASE("no cutover follows a last round that lacks a large key, and the probl
   CHECK(attempt.client_data().empty());
 }
 
+TEST_CASE("the pause waits for the end of a switchover") {
+  WeakTargetScene scene;
+  BackendSerial& failover_target = scene.map.pools.at(kPool).shards.front().failover_target;
+  failover_target = BackendSerial{99};
+  control::MigrationAttempt attempt(scene.map, pool_in(scene.map), kRunner, scene.progress);
+  CHECK_FALSE(scene.reaches(attempt, control::CopierStep::kRaiseFence));
+  failover_target = {};
+  CHECK(scene.reaches(attempt, control::CopierStep::kRaiseFence));
+}
+
 TEST_CASE("version 3 waits for no save, because it has no way to go on without one") {
   WeakTargetScene scene;
   scene.map.cluster_version = 3;
