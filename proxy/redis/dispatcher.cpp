@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "backends/redis/events/keyspace_event.h"
 #include "backends/redis/modules/module_commands.h"
 #include "backends/redis/newer_forms.h"
 #include "backends/redis/quorum/command_class.h"
@@ -141,6 +142,11 @@ DispatchResult Dispatcher::dispatch(const Command& command) {
   }
   if (session.user == nullptr && shared_.users.needs_named_user(command)) [[unlikely]] {
     return shared_.replies.refuse_admin_command(command);
+  }
+  // ReservedKeyFilter refuses the other channels of the proxies, but a plain pool has no filter.
+  if (command.spec.id == RedisCommand::kPublish && command.arguments[1] == kEventChannel &&
+      !session.is_quorum()) [[unlikely]] {
+    return shared_.replies.refuse_and_abort(session, kReservedChannel);
   }
   const auto filter = [&] {
     return filters_.listener_chain.run(

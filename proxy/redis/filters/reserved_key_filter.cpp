@@ -4,7 +4,6 @@
 #include <string>
 #include <string_view>
 
-#include "backends/redis/events/keyspace_event.h"
 #include "backends/wire/key_walk.h"
 #include "proxy/redis/common/hidden_keys.h"
 #include "proxy/relay/shared/reserved_keys.h"
@@ -34,7 +33,9 @@ bool names_key_with(const Command& command, std::string_view prefix) {
 
 }  // namespace
 
-bool ReservedKeyFilter::is_needed(const PoolPlan& pool) const { return !pool.is_quorum(); }
+bool ReservedKeyFilter::is_needed(const PoolPlan& pool) const {
+  return !pool.is_quorum() && relay::has_reserved_keys(pool);
+}
 
 DispatchResult ReservedKeyFilter::run(const Command& command, const Next& next) {
   Session& session = command.session;
@@ -50,11 +51,8 @@ DispatchResult ReservedKeyFilter::run(const Command& command, const Next& next) 
       names_key_with(command, cluster::kReservedKeyPrefix)) {
     return replies_.refuse_and_abort(session, relay::kReservedInCluster);
   }
-  if (command.spec.id == wire::RedisCommand::kPublish &&
-      (pool.is_ack_channel(command.arguments[1]) || command.arguments[1] == kEventChannel)) {
-    return replies_.refuse_and_abort(session,
-                                     "ERR channels that begin with ~q:e: belong to quorate");
-  }
+  if (command.spec.id == wire::RedisCommand::kPublish && pool.is_ack_channel(command.arguments[1]))
+    return replies_.refuse_and_abort(session, kReservedChannel);
   std::string script;
   if (!append_hiding_script(relay_, command, command.arguments, script)) return next(command);
   return next({session, command.spec, command.arguments, script});

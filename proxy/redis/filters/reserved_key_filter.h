@@ -4,10 +4,15 @@
 // cannot be checked.
 #pragma once
 
+#include <string_view>
+
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/filters/filter.h"
 
 namespace quorate::redis {
+
+inline constexpr std::string_view kReservedChannel =
+    "ERR channels that begin with ~q:e: belong to quorate";
 
 class ReservedKeyFilter final : public Filter {
  public:
