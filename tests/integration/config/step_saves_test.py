@@ -41,7 +41,10 @@ class StepSaves(ApplyTest, MovesTest):
             backends = self.replication(member)[1]
             return [address for address, one in backends.items() if "only copy" in one.get("refusal", "")]
 
-        wait_until(lambda: len({*kept(), *(one.address for one in servers)}) == 3, "the restarts to be seen", 30)
+        try:
+            wait_until(lambda: len({*kept(), *(one.address for one in servers)}) == 3, "the restarts to be seen", 30)
+        except AssertionError as problem:
+            self.fail(f"{problem}: {self.replication(member)[1]}\n{member.proxy.log()[-4000:]}")
         without = [word for server in servers for word in ("--without", server.address)]
         wait_until(
             lambda: member.cli("pool", "recover", "--yes", "--no-wait", *without).returncode == 0, "the recovery", 30
