@@ -294,7 +294,7 @@ class State(WithClients):
     def test_every_kind_of_client_goes_on_in_the_new_process(self):
         authority = Authority(self.folder)
         pool = {
-            "backends": [self.redis("--notify-keyspace-events", "KA").address for _ in range(2)],
+            "backends": [self.redis("--notify-keyspace-events", "KEA").address for _ in range(2)],
             "listen": [f"{HOST}:{free_port()}", tls_listener("site"), f"unix:{self.path('p.sock')}"],
             "request_timeout": "30s",
         }
