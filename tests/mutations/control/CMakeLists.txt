@@ -1,9 +1,9 @@
 # A second build of the decisions to empty, overwrite or fence a server, with planted faults that can
 # be switched on. The linker drops the other functions of these files, which would need all of control/.
 set(root ${PROJECT_SOURCE_DIR})
-set(sources apply/reload_lines changes/operator_plan inspection/server_facts migration/copier_task
-    migration/migration_runner orphans/orphans quorum/replica_admission release/release_plan
-    rollout/rollout_runner shards/cache_command shards/forgery shards/progress_table)
+set(sources apply/reload_lines changes/operator_plan inspection/hidden_keys inspection/server_facts
+    migration/copier_task migration/migration_runner orphans/orphans quorum/replica_admission
+    release/release_plan rollout/rollout_runner shards/cache_command shards/forgery shards/progress_table)
 list(TRANSFORM sources REPLACE ".+" "${root}/proxy/control/\\0.cpp")
 add_library(control_mutant STATIC ${sources})
 set_target_properties(control_mutant PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
