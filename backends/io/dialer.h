@@ -1,8 +1,8 @@
 // Dialer: connects a stream to an endpoint. The name of a backend has one address
 // (resolved_addresses.h). For any other name, every attempt resolves it again, on libuv's thread
 // pool, and its addresses (localhost has two) are tried in turn until a connection succeeds or the
-// timeout ends. With TLS, the timeout also covers the handshake. The caller then owns the
-// connection.
+// timeout ends. With TLS, the timeout also covers the handshake, unless dial_backend() extends it.
+// The caller then owns the connection.
 //
 // If DNS fails or is slow, the last good addresses of the name are used, as in RFC 8767. An answer
 // that the name does not exist is no failure of DNS: its address may belong to another host now.
