@@ -121,6 +121,8 @@ class Backend {
     set(kDown, true);
     retry_at_ = retry;
   }
+  /// Returns true if the backend is down, and only end_backoff() brings the next attempt.
+  bool awaits_probe() const { return down() && retry_at_ == base::kNever; }
   bool ejected() const { return (flags_ & kEjected) != 0; }
   /// Readmitting a backend resets its count of failures.
   void set_ejected(bool ejected) {
@@ -305,6 +307,8 @@ class Backend {
   base::Instant next_probe{};
   /// rate limit for logging mismatches that close no client
   base::Instant next_mismatch_log{};
+  base::Instant used_at{};  ///< these two only in an observer: see relay/backends/idle_backends.h
+  bool is_idle = false;
 
  private:
   struct Lendable {

@@ -14,6 +14,8 @@
 namespace quorate::link {
 
 inline constexpr uint32_t kLongestSlowLog = 10'000;
+/// An observer is idle after so long without a request, a waiter or a subscriber.
+inline constexpr base::Duration kIdleAfter = std::chrono::minutes(1);
 
 struct PoolLimits {
   base::Duration connect_timeout = std::chrono::milliseconds(500);

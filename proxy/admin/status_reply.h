@@ -38,7 +38,10 @@ struct BackendReply {
   bool connected = true;
   std::string reason{};
   std::optional<uint64_t> since_ms{};  ///< nullopt until the proxy tracks the three members above
-  std::optional<uint64_t> weight{};    ///< nullopt in a pool with discovery
+  /// An observer has one of these two: the time of its last probe, or the source of the state.
+  std::optional<uint64_t> checked_ms{};
+  bool checked_by_voters = false;
+  std::optional<uint64_t> weight{};  ///< nullopt in a pool with discovery
   std::string zone{};
   bool spare = false;
   bool drained = false;
@@ -74,9 +77,10 @@ struct BackendReply {
 
   JSON_FIELDS(address, name, state, only_if(since_ms, in_use), only_if(since_ms, connected),
               only_if(since_ms || !reason.empty(), reason), omit_empty(since_ms),
-              omit_empty(weight), omit_empty(zone), omit_empty(spare), omit_empty(drained),
-              omit_empty(off_ring), omit_empty(by_operator), omit_empty(admitted),
-              omit_empty(slots), omit_empty(evidence), omit_empty(damage), omit_empty(copy_failure),
+              omit_empty(checked_ms), omit_empty(checked_by_voters), omit_empty(weight),
+              omit_empty(zone), omit_empty(spare), omit_empty(drained), omit_empty(off_ring),
+              omit_empty(by_operator), omit_empty(admitted), omit_empty(slots),
+              omit_empty(evidence), omit_empty(damage), omit_empty(copy_failure),
               omit_empty(client_data), omit_empty(client_data_hidden), omit_empty(shard),
               omit_empty(role), omit_empty(lag_bytes), omit_empty(lag_ms), omit_empty(refusal),
               omit_empty(warning), omit_empty(failed_joins), omit_empty(next_attempt_seconds),

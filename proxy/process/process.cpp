@@ -167,6 +167,7 @@ Process::Process(RunOptions options)
   mailbox_.open(&loop_);
   stats_.subscribe([this](const std::vector<relay::WorkerReport>& reports) {
     fleet_.on_second();
+    health_checker_.on_reports(reports);
     if (phase_ == control::Phase::kServing) incident_tracker_.on_reports(reports);
   });
   list_components();

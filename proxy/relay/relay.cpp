@@ -306,6 +306,7 @@ void Relay::on_time(base::Instant now) {
   migration_pause_.on_time();
   adoption_.on_time();
   fence_lease_.on_time();
+  idle_backends_.on_time();
   core_.users.on_time([this](link::Link& link) { core_.closer.give_up(link); });
   core_.held.retry(false);
   core_.primaries.on_time();

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "proxy/relay/backends/fence_lease.h"
+#include "proxy/relay/backends/idle_backends.h"
 #include "proxy/relay/backends/link_reader.h"
 #include "proxy/relay/backends/migration_pause.h"
 #include "proxy/relay/backends/script_errors.h"
@@ -124,6 +125,7 @@ class Relay {
   MigrationPause migration_pause_{core_, handshakes_};
   PolicyAdoption adoption_{core_};
   FenceLease fence_lease_{core_};
+  IdleBackends idle_backends_{core_};
   Shedding shedding_{core_};
   PoolExits exits_{core_, disconnects_};
   bool draining_ = false;

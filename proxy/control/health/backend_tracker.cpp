@@ -161,9 +161,10 @@ std::optional<std::string> BackendCondition::reason() const {
   if (is_refused) return "waits, because another server of its shard has keys";
   switch (assignment) {
     case Assignment::kEjected:
-      return by_operator                       ? "ejected by an operator"
-             : reach == Reachability::kAnswers ? "answers this proxy, but is still ejected"
-                                               : "ejected after health checks";
+      if (by_operator) return "ejected by an operator";
+      if (reach != Reachability::kAnswers) return "ejected after health checks";
+      return is_checked_by_voters ? "answers the voters, but is still ejected"
+                                  : "answers this proxy, but is still ejected";
     case Assignment::kAwaitingAdmission: return "waits to be admitted";
     case Assignment::kResyncing:
       return resync_blocker.empty() ? "is being filled (resync)" : std::string(resync_blocker);
@@ -248,6 +249,7 @@ void BackendTracker::on_check(cluster::BackendId id, const CheckResult& check, u
   Entry& entry = found->second;
   entry.run_id = check.run_id;
   entry.condition.checked_ms = now_ms;
+  entry.condition.is_checked_by_voters = check.is_of_voters;
   entry.condition.since_ms =
       std::min(entry.condition.since_ms, now_ms);  // the clock may be set back
   if (check.end == CheckResult::End::kAnswered) {

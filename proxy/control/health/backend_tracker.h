@@ -43,8 +43,9 @@ struct BackendCondition {
   Assignment assignment = Assignment::kServing;
   bool by_operator = false;
   Reachability reach = Reachability::kUnknown;
-  std::string failure;  ///< why the last check failed; printable
-  std::string refusal;  ///< why the server is not admitted, or is not filled
+  bool is_checked_by_voters = false;  ///< an observer has `reach` from them
+  std::string failure;                ///< why the last check failed; printable
+  std::string refusal;                ///< why the server is not admitted, or is not filled
   /// True if the server has restarted, and the map still names its former process.
   bool has_new_run_id = false;
   /// True from the start of this proxy until its checks can tell whether the server has restarted.
@@ -82,6 +83,7 @@ struct CheckResult {
   End end{};
   std::string_view failure{};
   std::string_view run_id{};  ///< empty if unknown
+  bool is_of_voters = false;
 };
 
 /// Returns true if the backend was drained, and its pool needs it no more.

@@ -410,6 +410,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
   is_in_cluster_ = settings.cluster.grouped();
   plan->drill = drill;
   plan->session = session;
+  plan->is_observer = settings.cluster.role == config::MemberRole::kObserver;
   plan->cluster_version = map.cluster_version;
   plan->epoch = ++version_;
   for (const auto& [serial, backend] : map.backends) {

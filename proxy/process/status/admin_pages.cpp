@@ -2,9 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "backends/tls/tally.h"
+#include "consensus/base/format.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "proxy/admin/replies.h"
 #include "proxy/common/clock.h"
@@ -21,6 +23,7 @@
 #include "proxy/control/metrics/tls_report.h"
 #include "proxy/control/metrics/top_page.h"
 #include "proxy/control/migration/migration_report.h"
+#include "proxy/control/phrases.h"
 #include "proxy/control/quorum/faulty_servers.h"
 #include "proxy/control/shards/shard_report.h"
 #include "proxy/control/workload/io/workload_monitor.h"
@@ -58,6 +61,38 @@ std::string render_member_metrics(const member::MemberStatus& status,
   page.single("quorate_member_outdated", "1 if this proxy is too old for its cluster version.",
               status.outdated.empty() ? 0 : 1);
   return page.take();
+}
+
+/// Returns the end of a pool's line in /readyz, unless all its checks are this proxy's, and new.
+std::string source_of_checks(const relay::ServingPlan& plan, cluster::PoolId pool,
+                             const control::BackendTracker& backends, uint64_t now_ms) {
+  constexpr uint64_t kOldProbeMs = 3000;
+  if (!plan.is_observer) return {};
+  size_t by_voters = 0;
+  uint64_t age_ms = 0;
+  for (const auto& backend : plan.backends) {
+    const auto* condition = backend != nullptr ? backends.find(backend->id) : nullptr;
+    if (condition == nullptr || backend->pool != pool) continue;
+    if (condition->is_checked_by_voters) {
+      ++by_voters;
+    } else {
+      age_ms = std::max(age_ms, control::elapsed_ms(condition->checked_ms, now_ms));
+    }
+  }
+  return (by_voters != 0 ? "; " + std::to_string(by_voters) + " checked by the voters" : "") +
+         (age_ms > kOldProbeMs ? "; probed " + base::format_duration_ms(age_ms) + " ago" : "");
+}
+
+/// The workers of an observer may never have dialed a server that fails its health checks.
+void add_failed_checks(const control::BackendTracker& backends,
+                       std::vector<relay::WorkerReport>& reports) {
+  for (relay::WorkerReport& report : reports) {
+    for (relay::WorkerReport::Backend& one : report.backends) {
+      const control::BackendCondition* condition = backends.find(one.id);
+      if (condition != nullptr && condition->reach == control::Reachability::kFails)
+        one.down = true;
+    }
+  }
 }
 
 }  // namespace
@@ -133,7 +168,10 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Rebalances& all_r
   }
   const bool ready = !is_starting || tried == count;
   lines.push_back((ready ? "[+]pool " : "[-]pool ") + pool.name + ": " + std::to_string(answering) +
-                  " of " + std::to_string(count) + " backends answer");
+                  " of " + std::to_string(count) + " backends answer" +
+                  source_of_checks(from_.topology.plan(), pool.id,
+                                   from_.incident_tracker.backends(),
+                                   from_.incident_tracker.now_ms()));
   if (agreed == nullptr) return ready;  // a pool with discovery
   for (std::string& line :
        control::shard_readiness(from_.topology.map(), from_.incident_tracker.backends().failing(),
@@ -179,7 +217,9 @@ std::string AdminPages::incident_metrics() {
 
 void AdminPages::metrics(bool is_full, Answer answer) {
   queries_.gather_reports(
-      [this, is_full, answer = std::move(answer)](const std::vector<relay::WorkerReport>& reports) {
+      [this, is_full, answer = std::move(answer)](std::vector<relay::WorkerReport> reports) {
+        if (from_.topology.plan().is_observer)
+          add_failed_checks(from_.incident_tracker.backends(), reports);
         control::ProcessUsage usage = control::read_process_usage();
         usage.start_time_seconds = static_cast<double>(from_.facts.started.count()) / 1e6;
         usage.reserved_bytes = from_.facts.memory.reserved;

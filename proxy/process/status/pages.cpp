@@ -153,6 +153,11 @@ admin::BackendReply backend_reply(const StatusPage& page, const relay::BackendPl
                                                    : admin::BackendStatus::kFailing;
   }
   page.incidents.describe(plan.id, reply);
+  const control::BackendCondition* condition = page.incidents.backends.find(plan.id);
+  if (page.plan.is_observer && condition != nullptr && page.health.was_probed(plan.id)) {
+    reply.checked_by_voters = condition->is_checked_by_voters;
+    if (!reply.checked_by_voters) reply.checked_ms = condition->checked_ms;
+  }
   if (const auto agreed = page.map.backends.find(plan.serial); agreed != page.map.backends.end()) {
     const cluster::Backend& backend = agreed->second;
     reply.address = backend.spec.address;

@@ -38,6 +38,13 @@ void Heartbeats::on_time() {
   next_check_ = now + kHeartbeatInterval;
   // Otherwise the timer of the next request starts the checks again.
   relay_.backends.for_each([this](Backend& backend) {
+    if (has_unwatched_waiters(backend)) {
+      Link* main = relay_.links.for_question(backend);
+      if (main != nullptr &&
+          relay_.turn.now() - main->times.last_received >= kHeartbeatInterval / 2)
+        ping(*main);
+      relay_.turn.wake_at(next_check_);
+    }
     for (Link* link : backend.links()) {
       if (check(*link)) relay_.turn.wake_at(next_check_);
     }
@@ -87,6 +94,17 @@ bool Heartbeats::listens(const Link& link) const {
   return owner != nullptr &&
          (link.framer.expects_lines() ||
           (owner->tracking != nullptr && owner->tracking->find(link) != nullptr));
+}
+
+bool Heartbeats::has_unwatched_waiters(Backend& backend) const {
+  if (!relay_.backends.is_observer() || !backend.available()) return false;
+  const bool has_sleepers = relay_.pools[backend.pool()].counters.blocked != 0;
+  bool waits = false;
+  backend.for_each_link([&](const Link& link) {
+    waits = waits || (link.state() == LinkState::kReady &&
+                      (link.is_blocked() || (has_sleepers && link.kind() == LinkKind::kWaits)));
+  });
+  return waits;
 }
 
 void Heartbeats::ping(Link& link) {

@@ -2,6 +2,9 @@
 // forgets them.
 //
 // A link that only listens (a feed, CLIENT TRACKING, MONITOR) gets a PING whenever it is silent.
+// A blocked link takes no PING, and an observer has no regular probes. So there a main link gets
+// the PING while a client waits.
+//
 // When any connection to a backend has died, the other idle links get one too, and blocked commands
 // move to new links. LinkCloser::close_idle_links() has closed the links without state by then.
 //
@@ -30,6 +33,7 @@ class Heartbeats final : public Receiver {
   /// Returns true if the link needs another check.
   bool check(link::Link& link);
   bool listens(const link::Link& link) const;
+  bool has_unwatched_waiters(link::Backend& backend) const;
   void ping(link::Link& link);
 
   Core& relay_;

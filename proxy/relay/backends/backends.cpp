@@ -38,6 +38,9 @@ bool Backends::adopt(const std::shared_ptr<const BackendPlan>& plan) {
   }
   const bool was_ejected = backend->ejected();
   backend->set_ejected(plan->state == cluster::BackendState::kEjected);
+  if (was_ejected && !backend->ejected() && backend->awaits_probe())
+    backend->end_backoff(turn_.now());
+  if (is_observer()) turn_.wake_at(backend->retry_at());
   return backend->ejected() && !was_ejected;
 }
 
@@ -149,7 +152,7 @@ void Backends::close(Link& link) {
 void Backends::preconnect(PoolRuntime& pool) {
   for (const cluster::BackendId node : pool.plan->nodes) {
     Backend& backend = *table_[node];
-    if (!backend.available()) continue;
+    if (!backend.available() || backend.is_idle) continue;
     for (uint32_t place = 0; place < pool.plan->limits.connections; ++place) {
       Link& link = backend.main_link(first_flavor(backend), place);
       if (link.state() == LinkState::kClosed) open(link);

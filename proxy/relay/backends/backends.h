@@ -33,6 +33,7 @@ class Backends {
   link::Backend* find(cluster::BackendId id) const {
     return id < table_.size() ? table_[id].get() : nullptr;
   }
+  bool is_observer() const { return pools_.plan().is_observer; }
   /// Returns a number above every id in the table.
   size_t size() const { return table_.size(); }
   template <class Visit>

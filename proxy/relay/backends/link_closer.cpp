@@ -56,8 +56,9 @@ void LinkCloser::drop(Link& link, LinkLoss loss) {
   } else if (!again.empty()) {
     requeue(link, again, bytes);
   } else if (backend.available() && backend.limits().preconnect && link.user == link::kNoUser &&
-             !primaries_.has_other_primary(backend) && turn_.now() >= link.times.not_before) {
-    backends_.open(link);
+             !primaries_.has_other_primary(backend) && turn_.now() >= link.times.not_before &&
+             !backends_.is_observer()) {
+    backends_.open(link);  // all observers would do this at the same moment
   }
 
   // A client may try again before the control thread has told the workers of this loss.

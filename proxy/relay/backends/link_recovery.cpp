@@ -30,6 +30,7 @@ void LinkRecovery::on_news(cluster::BackendId id, BackendNews news) {
   if (subject == nullptr || subject->removed()) return;
   switch (news) {
     case BackendNews::kAnswers: reconnect_now(*subject); break;
+    case BackendNews::kDown: stop_reconnecting(*subject); break;
     case BackendNews::kUnreachable: abandon_links(*subject); break;
     case BackendNews::kReadonly: renew_links(*subject); break;
     case BackendNews::kReplaced: close_stale_links(*subject); break;
@@ -177,6 +178,12 @@ void LinkRecovery::reconnect_now(Backend& backend) {
     }
   }
   turn_.wake_at(turn_.now());
+}
+
+void LinkRecovery::stop_reconnecting(Backend& backend) {
+  if (!backend.down() && !open_links_of(backend).empty()) return;
+  backend.set_down(base::kNever);
+  closer_.refuse_waiters(backend);
 }
 
 void LinkRecovery::abandon_links(Backend& backend) {

@@ -64,6 +64,8 @@ class LinkRecovery : LinkRecoveryDependencies {
   /// Closes all links. Those with commands that do not block get their replies first.
   void leave_address(link::Backend& backend);
   void reconnect_now(link::Backend& backend);
+  /// Leaves the attempts to connect to the probes, unless this worker may still have a connection.
+  void stop_reconnecting(link::Backend& backend);
   /// Closes the links to an unreachable host. Such a host closes nothing itself, and the backend
   /// may never be ejected. If one link still brings replies, only the overdue links are closed,
   /// and with them the silent ones that wait without a time limit.

@@ -139,7 +139,10 @@ void ShardAcks::set_unacked(bool is_unacked) {
 void ShardAcks::open_feeds() {
   for (const cluster::BackendId replica : awaited_) {
     Link& feed = core_.backends[replica].ack_feed();
-    if (feed.state() != LinkState::kClosed || !core_.backends.ensure_open(feed)) continue;
+    if (feed.state() != LinkState::kClosed || core_.backends[replica].awaits_probe() ||
+        !core_.backends.ensure_open(feed)) {
+      continue;
+    }
     scratch_.clear();
     wire::append_command(scratch_, {"SUBSCRIBE", channel_});
     core_.requests.append(feed, scratch_);

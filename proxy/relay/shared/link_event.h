@@ -41,11 +41,12 @@ struct LinkEvent {
 };
 
 enum class BackendNews : uint8_t {
-  kAnswers,           ///< a health check succeeds again after an outage
-  kUnreachable,       ///< open connections get no reply, and the server is not just busy
-  kReadonly,          ///< a worker has reported LinkEvent::Kind::kReadonly
-  kReplaced,          ///< after kReadonly, the backend's address leads to another process
-  kNewAddress,        ///< the backend's DNS name has moved to another IP address
+  kAnswers,      ///< a health check succeeds again after an outage
+  kDown,         ///< an observer has found the server down, and its probes watch for its return
+  kUnreachable,  ///< open connections get no reply, and the server is not just busy
+  kReadonly,     ///< a worker has reported LinkEvent::Kind::kReadonly
+  kReplaced,     ///< after kReadonly, the backend's address leads to another process
+  kNewAddress,   ///< the backend's DNS name has moved to another IP address
   kConnectionClosed,  ///< the server or the network has closed a connection of this process
   kConnectionSilent,  ///< a connection of this process was given up, because it got no reply
 };

@@ -343,6 +343,7 @@ struct ServingPlan {
       cluster::kFirstClusterVersion;  ///< the version that the cluster uses
   /// this process's session in the group, or 0
   cluster::SessionId session{};
+  bool is_observer = false;  ///< by its file
   DrillPlan drill;
   std::vector<std::shared_ptr<const PoolPlan>> pools;        ///< by PoolId
   std::vector<std::shared_ptr<const BackendPlan>> backends;  ///< by BackendId

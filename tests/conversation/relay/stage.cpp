@@ -295,6 +295,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     set_fencing(number());
   else if (name == "cluster_version")
     cluster_version_ = static_cast<cluster::ClusterVersion>(number());
+  else if (name == "observer")
+    is_observer_ = value == "yes";
   else if (name == "epoch")
     settings_.epoch = number();
   else if (name == "users")
@@ -401,6 +403,7 @@ void Stage::make_pool(std::string_view text) {
   if (replicas_ != nullptr) plan = replicas_->plan_from(*plan);
   relay::ServingPlan with_version = *plan;
   with_version.cluster_version = std::max(plan->cluster_version, cluster_version_);
+  with_version.is_observer = is_observer_;
   plan = rule_words_.add_to(with_version);
   if (loop_ == nullptr) {
     loop_ = std::make_unique<simulation::RelayLoop>(1, std::move(plan));
@@ -543,6 +546,7 @@ bool Stage::act(std::string_view who, std::string_view what) {
 bool Stage::tell_news(std::string_view text) {
   const std::map<std::string_view, relay::BackendNews> names{
       {"answers", relay::BackendNews::kAnswers},
+      {"down", relay::BackendNews::kDown},
       {"unreachable", relay::BackendNews::kUnreachable},
       {"closed", relay::BackendNews::kConnectionClosed},
       {"silent", relay::BackendNews::kConnectionSilent},

@@ -17,6 +17,7 @@
 //   pool redis A rollout=3 fencing=4    the epochs of a change of the policies, and of its fencing
 //   pool redis A sentinel=yes replica=E    discovery has found the replica E of A
 //   pool redis A cluster_version=4    the version that the cluster uses
+//   pool redis A observer=yes     the proxy is an observer; it also gets "news A down"
 //   pool redis A reuses=1         the ids of the backends now stand for other servers
 //   pool memcached A fence_item=yes    handshakes read the fence of rollouts
 //   adopted?                      whether a rollout may go on, as far as this worker is concerned
@@ -113,6 +114,7 @@ class Stage {
 
   relay::PoolPlan settings_;
   cluster::ClusterVersion cluster_version_ = cluster::kFirstClusterVersion;
+  bool is_observer_ = false;
   std::string redis_version_ = "7.0.15";  // what the backends say in a handshake
   std::string busy_threshold_ = "5000";   // likewise
   std::string backend_user_;

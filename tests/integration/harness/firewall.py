@@ -8,6 +8,7 @@ is never cut off.
 """
 
 import ctypes
+import json
 import os
 import shlex
 import shutil
@@ -19,6 +20,7 @@ from harness import NEEDS_ROOT
 NEW_NETWORK = 0x40000000
 FIRST_GROUP = 61000
 LARGE_PACKETS = "meta length > 1400"  # a path MTU black hole
+DIALS = "tcp flags == syn"
 
 # Packets are dropped on arrival. A drop on departure would report an error to the sender.
 TABLE = """
@@ -41,7 +43,7 @@ class Firewall:
         if os.geteuid() != 0 or ctypes.CDLL(None).unshare(NEW_NETWORK) != 0:
             raise unittest.SkipTest(NEEDS_ROOT)
         self.folder = folder
-        self.groups, self.ports = {}, {}
+        self.groups, self.ports, self.counters = {}, {}, []
         self.dropped = {}  # by (sender, receiver): an nftables match for the packets
         subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
         self._nft(TABLE)
@@ -71,6 +73,23 @@ class Firewall:
         """Returns the match for the connections that are open now, as after a lost NAT table."""
         lines = subprocess.check_output(["ss", "-Htn"], text=True).splitlines()
         return from_ports({line.split()[3].rsplit(":", 1)[1] for line in lines})
+
+    def count(self, host, addresses, only=""):
+        """Returns a function that tells (packets, bytes) of what `host` has sent to the addresses from now on."""
+        name = f"count{len(self.counters)}"
+        self.counters.append(name)
+        ports = ", ".join(address.rsplit(":", 1)[1] for address in addresses)
+        self._nft(
+            f"add counter inet test {name}\nadd rule inet test departures "
+            f"ct mark {self.groups[host]} tcp dport {{ {ports} }} {only} counter name {name}"
+        )
+
+        def read():
+            listed = json.loads(subprocess.check_output(["nft", "-j", "list", "counter", "inet", "test", name]))
+            counter = listed["nftables"][-1]["counter"]
+            return counter["packets"], counter["bytes"]
+
+        return read
 
     def cut(self, *pairs, both_ways=True, only=""):
         """Drops the packets from the first host of each pair to the second, or `only` those that match.

@@ -60,6 +60,7 @@ struct Discoverer::Pool {
   std::optional<FoundServers> found_before;  // serves until the new seeds or login answer
   std::map<ServerAddress, Node> nodes;
   common::Timer timer;
+  bool is_idle = false;
 
   Pool(Discoverer& discoverer, const config::PoolSettings& from)
       : settings(from),
@@ -69,6 +70,9 @@ struct Discoverer::Pool {
         timer(discoverer.loop_) {}
   const std::optional<FoundServers>& found() const {
     return discovery.found() ? discovery.found() : found_before;
+  }
+  base::Duration interval() const {
+    return std::max(settings.discovery_interval, is_idle ? link::kIdleAfter : base::Duration{});
   }
   bool is_cluster() const { return settings.discovery == config::Discovery::kCluster; }
 };
@@ -89,7 +93,7 @@ void Discoverer::set_pools(const config::Settings& settings) {
     if (has_same_servers && asks_the_same_way(old->settings, from)) {
       pool = std::move(old);
       pool->settings = from;
-      pool->discovery.set_interval(from.discovery_interval);
+      pool->discovery.set_interval(pool->interval());
       continue;
     }
     pool = std::make_unique<Pool>(*this, from);
@@ -106,6 +110,13 @@ void Discoverer::hint(const std::string& name) {
   if (pool == pools_.end()) return;
   pool->second->discovery.hint(common::monotonic_now());
   schedule(*pool->second);
+}
+
+void Discoverer::set_idle(const std::string& name, bool is_idle) {
+  const auto pool = pools_.find(name);
+  if (pool == pools_.end() || std::exchange(pool->second->is_idle, is_idle) == is_idle) return;
+  pool->second->discovery.set_interval(pool->second->interval());
+  if (!is_idle) hint(name);
 }
 
 const FoundServers* Discoverer::found(const std::string& name) const {
@@ -184,6 +195,7 @@ void Discoverer::finish(Pool& pool, const ServerAddress& address, DiscoveryAnswe
   Pool::Node& node = pool.nodes.at(address);
   if (!std::exchange(node.owes_answer, false)) return;
   client_.set_timeout(node.connection, kLongestIdleDiscovery);
+  if (pool.is_idle) client_.end(node.connection);
   const bool changed = pool.discovery.on_answer(address, std::move(answer));
   schedule(pool);
   if (changed) on_found_(pool.settings.name);

@@ -30,6 +30,9 @@ class Discoverer : public Component {
   void set_pools(const config::Settings& settings);
   /// Starts the next round early, because the pool's servers may have changed.
   void hint(const std::string& pool);
+  /// An idle pool has one round a minute, and no connection in between. Only a Redis Cluster may be
+  /// idle: its nodes redirect a proxy that is behind, while a former primary of Sentinel may not.
+  void set_idle(const std::string& pool, bool is_idle);
   /// Returns nullptr if the pool has no discovery or no result yet.
   const FoundServers* found(const std::string& pool) const;
   /// Returns why the last round of the pool has failed, or nullopt.

@@ -12,6 +12,7 @@
 #include "proxy/control/plan/server_plan.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/random.h"
+#include "proxy/relay/shared/connection_settings.h"
 
 namespace quorate::control {
 
@@ -74,11 +75,11 @@ void HealthChecker::on_plan() {
     const relay::PoolPlan* served = plan.pool_named(pool.name);
     if (served == nullptr) continue;
     for (const cluster::BackendId id : by_pool[served->id]) {
+      const bool is_asked =
+          plan.is_observer || (ordered && pool.discovery == config::Discovery::kNone);
       targets.push_back({.backend = plan.backends[id],
                          .protocol = pool.protocol,
-                         .interval = ordered && pool.discovery == config::Discovery::kNone
-                                         ? base::Duration::zero()
-                                         : pool.probe_interval,
+                         .interval = is_asked ? base::Duration::zero() : pool.probe_interval,
                          .timeout = pool.probe_timeout,
                          .busy_timeout = pool.limits.busy_timeout,
                          .is_large = served->is_quorum() || served->has_shard_replicas(),
@@ -87,12 +88,104 @@ void HealthChecker::on_plan() {
     health_.set_pool(served->id, health_options(pool, is_alone_), by_pool[served->id]);
   }
   if (ordered) add_foreign_targets(targets);
+  if (plan.is_observer) adopt_schedules(targets);
   prober_.set_targets(targets);
+  update_schedules(common::monotonic_now());
   std::erase_if(silent_probes_, [this](const auto& one) { return !prober_.has_target(one.first); });
 }
 
 void HealthChecker::on_tick(const Tick& tick) {
   if (!first_identities_.empty()) tick.membership.request_all(std::exchange(first_identities_, {}));
+  update_schedules(tick.now);
+}
+
+void HealthChecker::on_reports(const std::vector<relay::WorkerReport>& reports) {
+  if (topology_.plan().is_observer)
+    idle_pools_.on_reports(reports, topology_.plan(), common::monotonic_now());
+}
+
+/// REQUIRES: the prober still has its former targets.
+void HealthChecker::adopt_schedules(const std::vector<ProbeTarget>& targets) {
+  auto before = std::exchange(schedules_, {});
+  for (const ProbeTarget& target : targets) {
+    const cluster::BackendId id = target.backend->id;
+    const relay::BackendPlan* known = prober_.server_of(id);
+    if (known != nullptr && known->serial == target.backend->serial &&
+        !relay::needs_new_connections(*known, *target.backend)) {
+      schedules_.insert(before.extract(id));
+    }
+    schedules_.try_emplace(id, member::random_number(), common::monotonic_now());
+  }
+}
+
+void HealthChecker::update_schedules(base::Instant now) {
+  if (schedules_.empty() || membership_ == nullptr || phase_ == Phase::kStopping) return;
+  const auto table = membership_->connectivity();
+  for (auto& [id, schedule] : schedules_) {
+    const relay::BackendPlan* backend = topology_.find_backend(id);
+    if (backend == nullptr) continue;
+    const relay::PoolPlan& pool = *topology_.plan().pools[backend->pool];
+    const config::PoolSettings* own = settings_.find_pool(pool.name);
+    if (own == nullptr) continue;
+    const bool is_idle = idle_pools_.is_idle(pool.id, now);
+    if (pool.by_slot) discoverer_.set_idle(pool.name, is_idle);
+    schedule.set_facts(
+        {.for_voters = pool.follows_servers
+                           ? Reachability::kUnknown
+                           : reach_for_voters(topology_.map(), *table, backend->serial),
+         .is_ejected = backend->state == cluster::BackendState::kEjected,
+         .is_idle = is_idle,
+         .interval = own->probe_interval,
+         .backoff = pool.limits.reconnect_backoff,
+         .backoff_max = pool.limits.reconnect_backoff_max},
+        now);
+    set_timer(id, schedule);
+    if (is_silenced()) continue;
+    if (const auto reach = schedule.take_check_of_voters()) record_check_of_voters(id, *reach);
+  }
+}
+
+void HealthChecker::set_timer(cluster::BackendId id, const ProbeSchedule& schedule) {
+  const ProbeSchedule::Next next = schedule.next();
+  prober_.probe_at(id, next.probe, next.keeps_connection);
+}
+
+void HealthChecker::record_check_of_voters(cluster::BackendId id, Reachability reach) {
+  ProbeResult result{};
+  result.backend = id;
+  result.answered = reach == Reachability::kAnswers;
+  result.undecided = reach == Reachability::kSilent;
+  result.is_of_voters = true;
+  if (!result.answered) result.failure.text = "does not answer the health checks of the voters";
+  upcalls_.on_probe(result);
+  if (!result.undecided) health_.on_probe(id, result.answered);
+}
+
+void HealthChecker::schedule_after(const ProbeResult& result) {
+  const auto found = schedules_.find(result.backend);
+  const relay::BackendPlan* backend = topology_.find_backend(result.backend);
+  if (found == schedules_.end() || backend == nullptr) return;
+  const relay::PoolPlan& pool = *topology_.plan().pools[backend->pool];
+  const bool is_other_process = (pool.is_quorum() || pool.has_shard_replicas()) &&
+                                !backend->run_id.empty() &&
+                                !backend->run_id.starts_with(result.run_id);
+  found->second.on_result(result.end(), is_other_process, common::monotonic_now());
+  set_timer(result.backend, found->second);
+  const base::ErrorKind kind = result.failure.kind;
+  const bool is_down = kind == base::ErrorKind::kNothingListens ||
+                       (kind == base::ErrorKind::kNoAnswer && !result.undecided);
+  if (is_down && !is_silenced()) notify_workers(result.backend, relay::BackendNews::kDown);
+}
+
+void HealthChecker::schedule_after(const relay::LinkEvent& event) {
+  const auto found = schedules_.find(event.backend);
+  if (found == schedules_.end()) return prober_.hurry(event.backend);
+  if (event.kind == relay::LinkEvent::Kind::kUp) {
+    found->second.on_good_sign(common::monotonic_now());
+  } else {
+    found->second.on_doubt(common::monotonic_now());
+  }
+  set_timer(event.backend, found->second);
 }
 
 /// A voter also checks the backends of pools that it does not serve, if they need no TLS. The voter
@@ -198,6 +291,7 @@ bool HealthChecker::is_silent_only_here(const ProbeResult& result) {
 }
 
 void HealthChecker::on_probe(const ProbeResult& result) {
+  schedule_after(result);
   if (is_silenced()) return;
   upcalls_.on_probe(result);  // first, because the result may change the map at once
   note_address(result);
@@ -284,7 +378,7 @@ void HealthChecker::on_link_events(uint32_t worker, const std::vector<relay::Lin
     const relay::BackendPlan* backend = topology_.find_backend(event.backend);
     const bool follows =
         backend != nullptr && topology_.plan().pools[backend->pool]->follows_servers;
-    if (event.kind != relay::LinkEvent::Kind::kMoved) prober_.hurry(event.backend);
+    if (event.kind != relay::LinkEvent::Kind::kMoved) schedule_after(event);
     if (event.kind == relay::LinkEvent::Kind::kUp) continue;
     if (backend != nullptr && event.kind != relay::LinkEvent::Kind::kLate)
       address_keeper_.on_hint(*backend);

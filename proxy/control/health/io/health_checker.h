@@ -6,6 +6,8 @@
 // A link event never ejects a backend; the event only makes the next probe come sooner. An ejection
 // is a change of the map, so it reaches the workers with the next plan (Process::on_map).
 //
+// An observer probes only when its ProbeSchedule says so. Otherwise it records what the voters see.
+//
 // Runs on the control loop. Called by Process.
 #pragma once
 
@@ -21,7 +23,9 @@
 #include "proxy/control/discovery/io/address_keeper.h"
 #include "proxy/control/discovery/io/discoverer.h"
 #include "proxy/control/health/health.h"
+#include "proxy/control/health/idle_pools.h"
 #include "proxy/control/health/io/prober.h"
+#include "proxy/control/health/probe_schedule.h"
 #include "proxy/control/io/component.h"
 #include "proxy/control/io/worker_queries.h"
 #include "proxy/control/phase.h"
@@ -62,6 +66,7 @@ class HealthChecker final : public Component, HealthCheckerDependencies {
   void forget(cluster::PoolId pool) { health_.remove_pool(pool); }
   void on_probe_order(const group::ProbeOrder& order);
   void on_link_events(uint32_t worker, const std::vector<relay::LinkEvent>& events);
+  void on_reports(const std::vector<relay::WorkerReport>& reports);
   void close() override { prober_.close(); }
 
   const Health& health() const { return health_; }
@@ -78,6 +83,12 @@ class HealthChecker final : public Component, HealthCheckerDependencies {
   void note_address(const ProbeResult& result);
   void note_identity(const ProbeResult& result);
   void probe_soon(cluster::BackendId id);
+  void adopt_schedules(const std::vector<ProbeTarget>& targets);
+  void update_schedules(base::Instant now);
+  void schedule_after(const ProbeResult& result);
+  void schedule_after(const relay::LinkEvent& event);
+  void set_timer(cluster::BackendId id, const ProbeSchedule& schedule);
+  void record_check_of_voters(cluster::BackendId id, Reachability reach);
   void notify_workers(cluster::BackendId id, relay::BackendNews news);
   void apply_health();
   void readmit_if_steady(cluster::BackendId id);
@@ -89,8 +100,10 @@ class HealthChecker final : public Component, HealthCheckerDependencies {
   bool is_alone_ = false;  ///< true if the membership has no cluster
   Health health_;
   Prober prober_;
-  std::map<cluster::BackendId, uint32_t> silent_probes_;  ///< for is_silent_only_here()
-  std::vector<cluster::Change> first_identities_;         ///< for the next tick
+  std::map<cluster::BackendId, uint32_t> silent_probes_;   ///< for is_silent_only_here()
+  std::vector<cluster::Change> first_identities_;          ///< for the next tick
+  std::map<cluster::BackendId, ProbeSchedule> schedules_;  ///< only in an observer
+  IdlePools idle_pools_;                                   ///< likewise
 };
 
 }  // namespace quorate::control

@@ -57,6 +57,7 @@ struct Prober::Probe {
   bool in_round = false;
   uint64_t order = 0;  // the order that started this round, or 0
   base::Instant began{};
+  base::Instant due = base::kNever;  // the timer is set to this argument of probe_at()
   std::string server_version;
   std::string run_id;  // the server process behind this connection
   bool awaits_run_id = false;
@@ -170,6 +171,19 @@ void Prober::ask(cluster::BackendId id, uint64_t order, base::Duration timeout) 
   begin_round(*probe);
 }
 
+void Prober::probe_at(cluster::BackendId id, base::Instant time, bool keeps_connection) {
+  Probe* probe = find(id);
+  if (probe == nullptr || probe->in_round) return;
+  if (!keeps_connection && probe->stream != nullptr) {
+    if (!probe->seeks_replacement && !probe->run_id.empty()) probe->former_run_id = probe->run_id;
+    probe->awaits_run_id = false;
+    disconnect(*probe);
+  }
+  if (std::exchange(probe->due, time) == time) return;
+  if (time == base::kNever) return probe->timer.stop();
+  schedule(*probe, time - common::monotonic_now(), &Prober::begin_round);
+}
+
 void Prober::hurry(cluster::BackendId id) {
   Probe* probe = find(id);
   if (probe == nullptr || probe->in_round || probe->target.interval == base::Duration::zero())
@@ -199,6 +213,7 @@ void Prober::close() {
 void Prober::begin_round(Probe& probe) {
   ++probe.round;
   probe.in_round = true;
+  probe.due = base::kNever;
   probe.began = common::monotonic_now();
   schedule(probe, probe.target.timeout, &Prober::on_round_expired);
   const relay::BackendPlan& backend = *probe.target.backend;

@@ -23,6 +23,7 @@
 #include "consensus/base/byte_chain.h"
 #include "consensus/base/error.h"
 #include "consensus/base/random.h"
+#include "proxy/control/health/backend_tracker.h"
 #include "proxy/control/health/outage.h"
 #include "proxy/relay/shared/link_event.h"
 #include "proxy/relay/shared/serving_plan.h"
@@ -38,12 +39,19 @@ struct ProbeResult {
   std::string server_version;  ///< empty if unknown
   std::string run_id;          ///< empty if unknown, and for memcached
   base::Duration outage{};     ///< time since probes began to go unanswered
+  bool is_of_voters = false;   ///< not a probe of this observer, but what the voters tell
+
+  CheckResult::End end() const {
+    using enum CheckResult::End;
+    if (answered) return kAnswered;
+    return undecided ? kUndecided : kFailed;
+  }
 };
 
 struct ProbeTarget {
   std::shared_ptr<const relay::BackendPlan> backend;
   cluster::Protocol protocol{};
-  base::Duration interval{};  ///< zero means that only ask() starts a round
+  base::Duration interval{};  ///< zero means that only ask() and probe_at() start a round
   base::Duration timeout{};   ///< time limit of one round
   base::Duration busy_timeout{};
   bool is_large =
@@ -68,6 +76,8 @@ class Prober : public io::Stream::Listener {
   /// Starts one round now; its result carries `order`, which must not be 0. A round in progress
   /// ends as unanswered.
   void ask(cluster::BackendId id, uint64_t order, base::Duration timeout);
+  /// Sets the time of the next round, which may be kNever. Does nothing during a round.
+  void probe_at(cluster::BackendId id, base::Instant time, bool keeps_connection);
   /// Begins the next round at once, but at most 20 times a second. Does nothing during a round, or
   /// for a backend without an interval.
   void hurry(cluster::BackendId id);

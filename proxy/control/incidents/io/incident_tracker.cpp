@@ -184,12 +184,10 @@ void IncidentTracker::note_drill() {
 }
 
 void IncidentTracker::on_probe(const ProbeResult& result) {
-  using End = CheckResult::End;
   if (!result.answered) note_drill();
-  const End end = result.answered    ? End::kAnswered
-                  : result.undecided ? End::kUndecided
-                                     : End::kFailed;
-  backends_.on_check(result.backend, {end, result.failure.text, result.run_id}, now_ms(), batch_);
+  backends_.on_check(result.backend,
+                     {result.end(), result.failure.text, result.run_id, result.is_of_voters},
+                     now_ms(), batch_);
   publish();
 }
 

@@ -1,5 +1,5 @@
 // ProgressWatch: asks each Redis server of a shard for INFO in rounds, and keeps the answers in a
-// ProgressTable. Every proxy does so: each can then show the lag, and a member that becomes the
+// ProgressTable. Every member does so: each can then show the lag, and one that becomes the
 // leader can estimate a loss that happened before. A member also keeps a ProgressHistory, and
 // writes it to its data_dir every few seconds, off the loop. Without that file only the bounds of a
 // loss are missing, so an error is logged and has no other effect. For these bounds, a member also

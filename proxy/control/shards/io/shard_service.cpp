@@ -17,8 +17,6 @@ namespace {
 /// The leader polls at each tick, because its last poll bounds the error of an estimate.
 constexpr base::Duration kLeaderPollInterval = std::chrono::milliseconds(50);
 constexpr base::Duration kMemberPollInterval = std::chrono::seconds(1);
-/// A cluster may have thousands of observers.
-constexpr base::Duration kObserverPollInterval = std::chrono::seconds(5);
 /// A reason that keeps changing adds one entry to the log in this time.
 constexpr base::Duration kJoinRefusalPause = std::chrono::seconds(1);
 constexpr base::Duration kTimePerRefusal = std::chrono::milliseconds(1);
@@ -47,11 +45,10 @@ void ShardService::on_tick(const Tick& tick) {
     log_shard_changes(logged_map_.get(), topology_.map());
     logged_map_ = topology_.shared_map();
   }
-  progress_.on_tick(topology_,
-                    member_status.leads                             ? kLeaderPollInterval
-                    : member_status.role == member::Role::kObserver ? kObserverPollInterval
-                                                                    : kMemberPollInterval,
-                    now);
+  // A cluster may have thousands of observers, and none of them becomes the leader.
+  if (!topology_.plan().is_observer)
+    progress_.on_tick(topology_, member_status.leads ? kLeaderPollInterval : kMemberPollInterval,
+                      now);
   publish_facts(now);
   if (member_status.leads) {
     losses_.on_tick(tick.membership, now, common::unix_seconds());
