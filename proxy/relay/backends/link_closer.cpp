@@ -110,7 +110,18 @@ void LinkCloser::record(Link& link, LinkLoss loss, bool served) {
                       : served                    ? LinkEvent::Kind::kLost
                                                   : LinkEvent::Kind::kFailed;
     backends_.report(link.backend(), kind, loss);
+    if (served && loss == LinkLoss::kClosed) let_probe_go_first(backend, link);
   }
+}
+
+void LinkCloser::let_probe_go_first(Backend& backend, Link& link) {
+  if (!backends_.is_observer() || facts_.workers == 1 || backend.counters.connected != 0 ||
+      backend.is_idle || !primaries_.has_failover_target(backend)) {
+    return;
+  }
+  const int64_t pause = kTimeForProbe.count();
+  link.times.not_before = turn_.now() + base::Duration{pause + random_.between(0, pause / 2)};
+  backend.set_down(link.times.not_before);
 }
 
 void LinkCloser::count_end(Backend& backend, const Pending& pending, RequestEnd end) {

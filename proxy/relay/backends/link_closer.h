@@ -93,10 +93,14 @@ class LinkCloser : LinkCloserDependencies {
   static constexpr base::Duration kYoungLink = std::chrono::seconds(1);
   /// A link that has been silent for less than this is in use.
   static constexpr base::Duration kIdleLink = std::chrono::seconds(1);
+  static constexpr base::Duration kTimeForProbe = std::chrono::milliseconds(100);
 
   static void count_end(link::Backend& backend, const link::Pending& pending, RequestEnd end);
   /// Counts and reports the loss, and starts a backoff. `served` means that the link was ready.
   void record(link::Link& link, LinkLoss loss, bool served);
+  /// Keeps the workers of an observer from all dialing a shard's server that has closed their last
+  /// link. One probe tells them whether it is dead, and their commands wait meanwhile.
+  void let_probe_go_first(link::Backend& backend, link::Link& link);
   /// Ends the link's requests, or moves them to `again` and `bytes` for a retry.
   void end_requests(link::Link& link, LinkLoss loss, bool may_retry,
                     std::vector<link::Pending>& again, base::ByteChain& bytes);

@@ -152,6 +152,8 @@ void Clients::count_blocked(Session& session, bool is_blocked) {
   session.counts_as_blocked = is_blocked;
   auto& blocked = pools_[session.listener_pool].counters.blocked;
   is_blocked ? ++blocked : --blocked;
+  // A command may block without a deadline, and an observer must begin its heartbeats.
+  if (is_blocked && pools_.plan().is_observer) turn_.wake_in(std::chrono::seconds(1));
   ++blocked_changes_;
 }
 

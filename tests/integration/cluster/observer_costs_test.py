@@ -112,8 +112,9 @@ class Costs(PartitionsTest):
         self.assertRegex(observer.get("/readyz?verbose")[1], r"pool found: 1 of 1 backends answer")
         use_all_pools()
 
-    def count_dials_at_failover(self, has_traffic):
+    def count_dials_at_failover(self, has_traffic, workers=1):
         primary, replica = self.start_all()
+        self.workers = workers
         observer = self.start_observer()
         wait_until_it_trusts_the_voters(observer)
         ends = threading.Event()
@@ -142,6 +143,22 @@ class Costs(PartitionsTest):
 
     def test_an_observer_with_traffic_dials_a_dead_primary_a_few_times(self):
         self.count_dials_at_failover(has_traffic=True)
+
+    def test_an_observer_with_many_workers_dials_a_dead_primary_a_few_times(self):
+        self.count_dials_at_failover(has_traffic=True, workers=16)
+
+    def test_an_observer_with_many_workers_serves_on_when_the_servers_close_its_connections(self):
+        self.start_all("a")
+        self.workers = 4
+        observer = self.start_observer()
+        for _ in range(5):
+            for server in self.servers:
+                with Resp(server.address) as direct:
+                    direct.ask("CLIENT", "KILL", "TYPE", "normal")
+                    direct.ask("CLIENT", "KILL", "TYPE", "pubsub")
+            for _ in range(8):  # reads, because a write that meets the close may end as unknown
+                with Resp(observer.proxy.address()) as client:
+                    self.assertIsNone(client.ask("GET", "missing"))
 
     def cut_observer(self, use, **how):
         primary, _ = self.start_all()

@@ -257,7 +257,7 @@ class Watching(LossesTest):
         self.assertEqual(member.proxy.metric("quorate_shard_only_one_copy"), 1)
         wait_until(lambda: self.refusal(member, primary), "the reason")
 
-    def test_an_observer_shows_why_a_server_is_not_admitted_and_then_its_lag(self):
+    def test_an_observer_shows_why_a_server_is_not_admitted_and_leaves_its_lag_to_the_members(self):
         ((primary, replica),) = shards = self.shard_servers()
         ask(primary, "SET", "k", "v")
         ask(replica, "SET", "precious", 1)
@@ -270,10 +270,11 @@ class Watching(LossesTest):
         ask(replica, "FLUSHALL")
         wait_until(
             lambda: self.refusal(observer, replica) == ""
-            and any("lag_bytes" in one for one in self.shards(observer)[0]["replicas"]),
+            and any("lag_bytes" in one for one in self.shards(member)[0]["replicas"]),
             "the lag",
             40,
         )
+        self.assertFalse(any("lag_bytes" in one for one in self.shards(observer)[0]["replicas"]))
 
 
 if __name__ == "__main__":
