@@ -8,7 +8,7 @@ import threading
 import time
 
 import harness
-from cluster.partitions import WELL, PartitionsTest, headline, is_ready, serves
+from cluster.partitions import PartitionsTest, headline, is_ready, serves
 from harness import HOST, free_port, slow, wait_until
 from harness.firewall import DIALS, LARGE_PACKETS
 from harness.resp import Resp
@@ -104,9 +104,11 @@ class Costs(PartitionsTest):
 
         sent = self.firewall.count("o", [one.address for one in checked], "tcp flags & psh == psh")
         sent_to_node = self.firewall.count("o", [node.address])
-        self.keeps(
-            lambda: is_ready(observer) and observer.get("/metrics") and headline(observer) == WELL, "all is well", 12
-        )
+        for _ in range(12):  # readers of the admin port cost the servers nothing
+            self.assertTrue(is_ready(observer))
+            self.assertEqual(observer.proxy.metric("quorate_backend_up", backend=plain.address), 1)
+            self.assertEqual(backends(observer, "plain")[plain.address]["state"], "up")
+            time.sleep(1)
         self.assertEqual(sent(), (0, 0))
         self.assertLess(sent_to_node()[1], 2500)
         self.assertRegex(observer.get("/readyz?verbose")[1], r"pool found: 1 of 1 backends answer")
