@@ -8,7 +8,9 @@
 
 #include "backends/io/resolved_addresses.h"
 #include "backends/redis/handshake.h"
+#include "backends/wire/resp_tree.h"
 #include "consensus/base/assert.h"
+#include "proxy/client/blocking_client.h"
 #include "proxy/client/endpoints.h"
 
 namespace quorate::client {
@@ -26,6 +28,8 @@ struct AsyncClient::Connection {
   OnFailure on_failure;
   std::string host;
   uint16_t port;
+  bool has_tls;
+  std::pair<std::string, std::string> login;  // the user and the password
   uv_timer_t timer{};
   io::Stream* stream = nullptr;
   std::optional<base::Error> cannot_write;
@@ -48,7 +52,8 @@ ConnectionId AsyncClient::open(const relay::BackendPlan& server, link::Flavor fl
                                base::Duration timeout, OnFailure on_failure) {
   const ConnectionId id{++last_id_};
   auto* connection = new Connection{
-      this, id, link::ReplyFramer(flavor), std::move(on_failure), server.host, server.port};
+      this,        id,          link::ReplyFramer(flavor),     std::move(on_failure),
+      server.host, server.port, static_cast<bool>(server.tls), {server.user, server.password}};
   connections_[id] = connection;
   uv_timer_init(loop_, &connection->timer);
   connection->timer.data = connection;
@@ -71,6 +76,18 @@ ConnectionId AsyncClient::open_redis(const relay::BackendPlan& server, base::Dur
     }
   });
   return id;
+}
+
+void AsyncClient::renew_login(ConnectionId id, const relay::BackendPlan& server) {
+  Connection* connection = find(id);
+  const std::pair login(server.user, server.password);
+  if (connection == nullptr || connection->login == login || server.password.empty()) return;
+  // A password that the file protects with TLS is never sent in plain text.
+  if (server.tls && !connection->has_tls) return;
+  ask(id, login_request(config::Protocol::kRedis, server.user, server.password), 1,
+      [connection, login](const Replies& replies) {
+        if (wire::tree_of(replies[0]).is_ok()) connection->login = login;
+      });
 }
 
 void AsyncClient::ask(ConnectionId id, std::string_view requests, size_t count,

@@ -50,6 +50,9 @@ class AsyncClient final : private io::Stream::Listener {
   /// login fails the connection.
   ConnectionId open_redis(const relay::BackendPlan& server, base::Duration timeout,
                           OnFailure on_failure);
+  /// Sends AUTH on a connection of open_redis() if `server` has another login by now. A server may
+  /// end the connections of a former login. After a refusal, the next call tries again.
+  void renew_login(ConnectionId id, const relay::BackendPlan& server);
 
   /// Sends `requests`, also before the dial has ended. `on_replies` gets their `count` replies.
   /// REQUIRES: count > 0.

@@ -68,13 +68,13 @@ void SaveDriver::ask(const SaveRunner::Question& question) {
   Connection& connection = connections_[saver];
   if (std::exchange(connection.asked, question.asked) != question.asked)
     async_client_.end(connection.id);
+  const relay::BackendPlan plan = server_plan(own, server.spec.address, server.spec.name);
+  async_client_.renew_login(connection.id, plan);
   if (!async_client_.is_open(connection.id)) {
     connection.id =
-        async_client_.open_redis(server_plan(own, server.spec.address, server.spec.name),
-                                 kSaveQuestionTimeout, [this, saver](const base::Error& why) {
-                                   if (connections_.at(saver).has_question)
-                                     take_answer(saver, {.failure = why.text});
-                                 });
+        async_client_.open_redis(plan, kSaveQuestionTimeout, [this, saver](const base::Error& why) {
+          if (connections_.at(saver).has_question) take_answer(saver, {.failure = why.text});
+        });
   }
   const bool has_command = !question.command.empty();
   redis::Pipeline save;

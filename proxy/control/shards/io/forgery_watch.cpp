@@ -98,6 +98,7 @@ void ForgeryWatch::visit(const relay::BackendPlan& plan, const cluster::Backend&
       backend.state == cluster::BackendState::kEjected) {
     return;
   }
+  async_client_.renew_login(server.connection, plan);
   if (!async_client_.is_open(server.connection)) {
     server.check.on_connection();
     server.connection = async_client_.open_redis(

@@ -102,6 +102,7 @@ void ProgressWatch::poll(const relay::BackendPlan& server, Watched& watched, bas
                .next_dial = now + kWatchDialPause};
   }
   if (std::exchange(watched.is_asked, true)) return;
+  async_client_.renew_login(watched.connection, server);
   async_client_.set_timeout(watched.connection, kWatchTimeout);
   async_client_.ask(
       watched.connection, redis::kAskProgress, 2,

@@ -113,6 +113,7 @@ void ServerRequests::run(const failover::ServerRequest& request, const cluster::
     return command(server, *given, map);
   server.is_postponed = !find_server(server, request, map);
   if (server.is_postponed) return async_client_.end(server.connection);
+  async_client_.renew_login(server.connection, server.plan);
   if (!async_client_.is_open(server.connection)) {
     server.connection = async_client_.open_redis(
         server.plan, kTimeout, [this, &server](const auto& why) { on_failure(server, why); });
