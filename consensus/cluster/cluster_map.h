@@ -356,7 +356,7 @@ struct Backend {
   /// The server of the same shard that was to leave when this one was added, or 0. That server does
   /// not raise Shard::min_copies.
   BackendSerial replaces{};
-  /// In an "all" pool: redis::lowered_busy_threshold_ms(), as the leader saw it last.
+  /// In a pool with replicas: redis::usable_busy_threshold_ms(), as the leader saw it last.
   uint32_t busy_threshold_ms = 0;
   Resolution resolution{};  ///< the same in all backends with this address, or empty
 

@@ -205,7 +205,8 @@ link::Greeting RedisDialect::greeting(const link::Link& link,
   if (is_quorum_link(relay_, link)) return replica_greeting(credentials, acceptor::kScripts);
   link::Greeting result = redis::greeting(link.flavor(), credentials);
   const PoolPlan& pool = *relay_.backends.pool_of(link).plan;
-  if (pool.has_shard_replicas() && link.kind() == link::LinkKind::kMain)
+  if (pool.has_shard_replicas() && link.kind() == link::LinkKind::kMain &&
+      !relay_.backends.plan_of(link.backend()).is_busy_late.has_value())
     ask_for_busy_threshold(result);
   // The near cache outlives a user's new link only if that link reaches the same process.
   const bool is_compared = pool.has_near_cache() && relay_.backends.of(link).separates_users();

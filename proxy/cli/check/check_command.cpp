@@ -160,14 +160,17 @@ std::vector<BackendCheck> checks_behind(const std::vector<BackendCheck>& seeds) 
   return checks;
 }
 
-Inspection inspect(const BackendCheck& check) {
+/// With `is_observer`, nothing needs an administrative command: only voters manage the servers.
+Inspection inspect(const BackendCheck& check, bool is_observer) {
   const config::PoolSettings& pool = *check.pool;
   if (pool.discovery != config::Discovery::kNone && !check.named_as) {
     return control::inspect_seed(pool, check.backend.address);
   }
-  if (check.named_as) {
+  if (check.named_as ||
+      (is_observer && pool.has_shards() && pool.protocol == config::Protocol::kRedis)) {
     Inspection found =
-        control::inspect_redis(check.backend, *check.named_as, pool.limits.connect_timeout);
+        control::inspect_redis(check.backend, check.named_as.value_or(RedisRole::kShardServer),
+                               pool.limits.connect_timeout);
     control::inspect_for_lists(pool, check.backend, found);
     return found;
   }
@@ -232,14 +235,15 @@ std::optional<std::string> forbidden_save_of(const BackendCheck& check) {
 }
 
 // Inspects several backends at a time, so that their timeouts overlap.
-void inspect_all(std::vector<BackendCheck>& checks) {
+void inspect_all(std::vector<BackendCheck>& checks, bool is_observer) {
   std::atomic<size_t> next{0};
   const auto work = [&] {
     for (size_t i = next++; i < checks.size(); i = next++) {
       if (!checks[i].found.ok()) continue;
-      checks[i].found = inspect(checks[i]);
+      checks[i].found = inspect(checks[i], is_observer);
       add_advice_on_tls(checks[i].backend.address, checks[i].pool->limits.connect_timeout,
                         checks[i].found);
+      if (is_observer) continue;
       if (checks[i].found.ok() && checks[i].found.role != "sentinel")
         checks[i].persistence = control::inspect_persistence(*checks[i].pool, checks[i].backend);
       checks[i].forbidden_save = forbidden_save_of(checks[i]);
@@ -298,10 +302,11 @@ void warn_of_differences(const config::Settings& settings, const config::PoolSet
 int check_online(const config::Settings& settings, const CheckOptions& options, std::ostream& out,
                  std::ostream& err) {
   std::vector<BackendCheck> checks = checks_of(settings);
-  inspect_all(checks);
-  compare_shards(checks);
+  const bool is_observer = settings.cluster.role == config::MemberRole::kObserver;
+  inspect_all(checks, is_observer);
+  if (!is_observer) compare_shards(checks);
   std::vector<BackendCheck> named = checks_behind(checks);
-  inspect_all(named);
+  inspect_all(named, is_observer);
   checks.insert(checks.end(), named.begin(), named.end());
   const bool has_tls = std::ranges::any_of(checks, [](const BackendCheck& check) {
     return static_cast<bool>(check.backend.address.tls);
@@ -326,9 +331,14 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
     table.add(std::move(row));
   }
   table.write(options.table ? OutputForm::kTable : OutputForm::kLines, out);
+  const bool is_ok = std::ranges::all_of(checks, &Inspection::ok, &BackendCheck::found);
+  if (is_observer) {
+    err << options.file << ": note: for the settings of the servers, check the file of a voter\n";
+    return is_ok ? kExitOk : kExitFailed;
+  }
   for (const config::PoolSettings& pool : settings.pools)
     warn_of_differences(settings, pool, checks, options, err);
-  if (!std::ranges::all_of(checks, &Inspection::ok, &BackendCheck::found)) return kExitFailed;
+  if (!is_ok) return kExitFailed;
   for (const auto& [pool, found] : control::check_first_starts(settings, {}, false)) {
     if (found.text.empty()) continue;
     err << options.file << ": warning: if pool " << pool << " is new, " << found.text << "\n";

@@ -162,7 +162,7 @@ std::string Survey::look_at(SurveyedServer& server, client::BlockingClient& line
   const wire::RespTree threshold =
       connection.ask({options_.names("CONFIG"), "GET", redis::kBusyThreshold});
   server.has_low_busy_threshold =
-      redis::lowered_busy_threshold_ms(threshold.text_of(redis::kBusyThreshold)) ==
+      redis::usable_busy_threshold_ms(threshold.text_of(redis::kBusyThreshold)) ==
       redis::kAdvisedBusyThresholdMs;
   return note_mark(connection, config::Protocol::kRedis, server);
 }

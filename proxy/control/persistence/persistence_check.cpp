@@ -86,8 +86,8 @@ std::optional<uint32_t> PersistenceCheck::on_busy_threshold(const cluster::Backe
                                                             base::Instant now) {
   if (redis::is_transient_error(reply)) return std::nullopt;
   uint32_t seen =
-      redis::lowered_busy_threshold_ms(wire::tree_of(reply).text_of(redis::kBusyThreshold));
-  // A threshold that keeps changing counts as the default, which is always safe.
+      redis::usable_busy_threshold_ms(wire::tree_of(reply).text_of(redis::kBusyThreshold));
+  // A threshold that keeps changing counts as unknown, which is always safe.
   if (seen != 0 && seen != backend.busy_threshold_ms &&
       !pay_for_record(thresholds_paid_until_, now))
     seen = 0;

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "backends/memcached/own_requests.h"
+#include "backends/redis/busy_threshold.h"
 #include "consensus/base/assert.h"
 #include "consensus/base/error.h"
 #include "proxy/config/login.h"
@@ -226,8 +227,10 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     if (agreed.spec.is_quorum()) one.database = 0;
     if (is_in_cluster_) one.mark_check = cluster::mark_check_of(map, backend);
     if (from.follows_busy_threshold && pool.consistency == cluster::Consistency::kAll &&
-        backend.busy_threshold_ms != 0)
+        backend.busy_threshold_ms != 0 &&
+        backend.busy_threshold_ms < redis::kDefaultBusyThresholdMs)
       one.busy_threshold = std::chrono::milliseconds(backend.busy_threshold_ms);
+    if (is_observer_ && map.cluster_version >= 4) one.is_busy_late = backend.busy_threshold_ms == 0;
     // A server keeps its id and its connections when a cutover or a reload gives it another name.
     ids[backend.serial] = add(plan, std::move(one), ignores_names ? "" : backend.spec.name);
   }
@@ -408,6 +411,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     const relay::DrillPlan& drill, const ProxyList& proxies) {
   auto plan = std::make_shared<relay::ServingPlan>();
   is_in_cluster_ = settings.cluster.grouped();
+  is_observer_ = settings.cluster.role == config::MemberRole::kObserver;
   plan->drill = drill;
   plan->session = session;
   plan->is_observer = settings.cluster.role == config::MemberRole::kObserver;

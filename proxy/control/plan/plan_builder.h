@@ -90,6 +90,7 @@ class PlanBuilder {
 
   uint64_t version_ = 0;
   bool is_in_cluster_ = false;
+  bool is_observer_ = false;
   /// A pool's last ring, cached because rings are expensive to build. The cluster, the generation
   /// and the epoch together identify a ring.
   struct Placed {

@@ -73,7 +73,9 @@ base::Instant InDoubtRequests::end_of_suspects(const Link& link, LinkLoss loss) 
   // A script that loops looks like a frozen server until that server answers -BUSY. ScriptGate
   // holds the script for so long. No such answer comes from a server that has died, or that waits
   // longer.
-  const bool gets_no_verdict = loss == LinkLoss::kClosed || core_.backends.of(link).is_busy_late;
+  const bool is_busy_late = core_.backends.plan_of(link.backend())
+                                .is_busy_late.value_or(core_.backends.of(link).is_busy_late);
+  const bool gets_no_verdict = loss == LinkLoss::kClosed || is_busy_late;
   const bool was_silent = link.silent_since() <= core_.turn.now() - kSuspiciousSilence;
   if (!gets_no_verdict || !was_silent || mutated(SettlementMutation::kResendLoopingScript))
     return {};

@@ -60,6 +60,8 @@ struct BackendPlan {
   cluster::MarkCheck mark_check{};  ///< only in a cluster
   /// Replaces busy_timeout for the probes. See backends/redis/busy_threshold.h.
   std::optional<base::Duration> busy_threshold{};
+  /// Replaces link::Backend::is_busy_late, for which the handshake would need CONFIG GET.
+  std::optional<bool> is_busy_late{};
 
   bool is_placeholder() const { return serial == cluster::BackendSerial{}; }
   /// Returns true if the other databases of the server belong to somebody else.

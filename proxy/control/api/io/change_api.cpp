@@ -68,6 +68,12 @@ std::optional<std::string> refusal_for_logins(const OperatorCommand& command,
   return std::nullopt;
 }
 
+/// Returns true for an observer that cannot change the cluster. Its login at the servers may lack
+/// the administrative commands.
+bool is_restricted(const config::ClusterSettings& own) {
+  return own.secret.empty() && !own.observer_secret.empty();
+}
+
 }  // namespace
 
 void ChangeApi::set_membership(member::Membership& membership) {
@@ -127,6 +133,11 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
 void ChangeApi::check_and_change(const std::string& body, const OperatorCommand& planned,
                                  OperatorSteps::Answer answer) {
   const OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
+  if (is_restricted(settings_.cluster)) {
+    OperatorCommand unchecked = planned;
+    unchecked.consequences.emplace_back("this observer does not check the servers: ask a voter");
+    return steps_->carry_out(std::move(unchecked), std::move(answer));
+  }
   // An adoption exchanges the addresses of servers that the pool has already.
   if (request.skips_check || request.action == "pool adopt")
     return steps_->carry_out(planned, std::move(answer));

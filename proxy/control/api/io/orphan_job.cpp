@@ -39,6 +39,10 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
     if (request.cancel) job_.cancel();
     return progress(context);
   }
+  // Its login may lack CLIENT LIST, which tells whether another program uses the keys.
+  const config::ClusterSettings& own = context.settings.cluster;
+  if (request.deletes && own.secret.empty() && !own.observer_secret.empty())
+    return orphan_refusal({CommandOutcome::kInvalid, "this observer deletes no keys: ask a voter"});
   std::string name = request.pool;
   OperatorCommand command;
   if (has_change) {

@@ -82,16 +82,17 @@ void PersistenceWatch::visit(const cluster::Backend& backend, Server& server, ba
     if (backend.busy_threshold_ms != 0) busy_thresholds_[backend.serial] = 0;
     return rest(server);
   }
+  const relay::BackendPlan plan = server_plan(own, backend.spec.address, backend.spec.name);
+  async_client_.renew_login(server.connection, plan);
   if (!async_client_.is_open(server.connection)) {
     server.connection = async_client_.open_redis(
-        server_plan(own, backend.spec.address, backend.spec.name), kPersistenceLookTimeout,
-        [this, &server](const base::Error&) { rest(server); });
+        plan, kPersistenceLookTimeout, [this, &server](const base::Error&) { rest(server); });
   }
   const auto names =
       own != nullptr ? redis::CommandNames{own->rename_commands} : redis::CommandNames();
   redis::Pipeline commands = ask_for_persistence(names);
   if (server.check.repeats_save(now)) commands.add({"BGSAVE"});
-  const bool asks_threshold = pool.spec.consistency == cluster::Consistency::kAll;
+  const bool asks_threshold = cluster::has_shard_replicas(pool.spec.consistency);
   if (asks_threshold) commands.add({names("CONFIG"), "GET", redis::kBusyThreshold});
   server.next_look = base::kNever;
   async_client_.set_timeout(server.connection, kPersistenceLookTimeout);

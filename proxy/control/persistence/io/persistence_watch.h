@@ -1,7 +1,7 @@
 // PersistenceWatch: asks each Redis server of the cluster's pools for its persistence once a
 // second, and records the changes in the map (Backend::persistence). Only the leader does so, from
 // cluster version 4 on. PersistenceCheck decides. Runs on the control loop. A component of Process.
-// In an "all" pool, it does the same for Backend::busy_threshold_ms.
+// In a pool with replicas, it does the same for Backend::busy_threshold_ms.
 #pragma once
 
 #include <uv.h>

@@ -40,7 +40,7 @@ struct WatchedServer {
   base::Instant now{};
 };
 
-TEST_CASE("only a known and steady busy threshold below the default is recorded") {
+TEST_CASE("only a known and steady busy threshold up to the default is recorded") {
   WatchedServer server;
   const auto record_after = [&server](const std::string& reply) {
     const cluster::Backend& backend = server.map.backends.begin()->second;
@@ -51,10 +51,11 @@ TEST_CASE("only a known and steady busy threshold below the default is recorded"
   const auto says = [](std::string_view value) {
     return wire::encode_command({"lua-time-limit", value});
   };
+  CHECK(record_after(says("5000")) == 5000);
   CHECK(record_after(says("10")) == 2500);
   CHECK(record_after("-BUSY Redis is busy\r\n") == 2500);
   for (const std::string& reply :
-       {says("0"), says("5000"), says("4294970296"), says("-1"), std::string("-NOPERM\r\n")}) {
+       {says("0"), says("5001"), says("4294970296"), says("-1"), std::string("-NOPERM\r\n")}) {
     CHECK(record_after(says("3000")) == 3000);
     CHECK(record_after(reply) == 0);
   }
