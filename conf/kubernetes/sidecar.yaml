@@ -59,7 +59,8 @@ spec:
             secretName: quorate-cluster
             items:  # not `secret`, which would let this pod change the cluster
               - {key: observer-secret, path: observer-secret}
-              - {key: server-password, path: server-password}
+              - {key: sidecar-user, path: sidecar-user}
+              - {key: sidecar-password, path: sidecar-password}
               - {key: mac-key, path: mac-key}
         - name: quorate-tls
           secret: {secretName: quorate-sidecar-tls, optional: true}

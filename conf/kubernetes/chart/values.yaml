@@ -40,6 +40,9 @@ auth:
   # A Secret with the keys `secret`, `observer-secret`, `server-password` and `mac-key`, each from
   # `--from-literal=KEY=$(openssl rand -base64 32)`, so without a newline.
   # Their values must never change. "" = the chart generates them.
+  # The chart's Redis servers also need `other-server-password`, `sidecar-password` and `other-sidecar-password`,
+  # and two names that begin with "sidecar-": `sidecar-user` and `other-sidecar-user`.
+  # docs/operating/secrets.md tells how to rotate the servers' passwords.
   existingClusterSecret: ""
 
 # The proxies, and the servers of each shard, are spread over zones and nodes. With DoNotSchedule, a pod
@@ -166,6 +169,9 @@ tls:
 sidecar:
   # The output of `quorate member voter-key`, with which they verify the voters.
   voterKey: ""
+  # They log in at the servers with `sidecar-user` and `sidecar-password`, and else with `server-password`.
+  # null = true, but false with existingServers, or if the release's sidecars have `server-password` already.
+  ownLogin: null
 
 # Both need the Prometheus Operator.
 metrics:

@@ -3,18 +3,21 @@
 #include <algorithm>
 #include <chrono>
 #include <csignal>
-#include <cstdlib>
 #include <iomanip>
 #include <ostream>
 #include <sstream>
 #include <thread>
+#include <utility>
+#include <vector>
 
+#include "backends/link/error_replies.h"
 #include "backends/redis/info.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/cli/change/await_job.h"
 #include "proxy/cli/change/await_proxies.h"
 #include "proxy/cli/change/change_command.h"
 #include "proxy/cli/kubernetes/cluster_access.h"
+#include "proxy/cli/kubernetes/server_logins.h"
 #include "proxy/cli/kubernetes/server_state.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/config/address.h"
@@ -35,17 +38,25 @@ constexpr unsigned kLimitRepeats = 20;
 
 volatile std::sig_atomic_t is_pod_stopping = 0;
 
-/// Returns the reply of the pod's server, or why there is none.
-std::string ask_own_server(const ServerOptions& options, const std::string& request) {
+/// Returns the reply of the pod's server, or why there is none. Tries each of `passwords`, because
+/// the server may have older or newer ones than the files.
+std::string ask_own_server(const ServerOptions& options, std::vector<std::string> passwords,
+                           const std::string& request) {
   const bool is_redis = options.memcached.empty();
   const auto address = config::parse_address(is_redis ? options.redis : options.memcached);
   if (!address.ok()) return address.error();
-  const char* password = std::getenv("QUORATE_PASSWORD");
-  client::BlockingClient server(address.value(),
-                                is_redis ? config::Protocol::kRedis : config::Protocol::kMemcached,
-                                {.user = "", .password = password != nullptr ? password : ""}, 2s);
-  const std::string reply = server.exchange(request);
-  return server.ok() ? reply : server.problem();
+  if (passwords.empty()) passwords.emplace_back();
+  std::string problem;
+  for (const std::string& password : passwords) {
+    client::BlockingClient server(
+        address.value(), is_redis ? config::Protocol::kRedis : config::Protocol::kMemcached,
+        {.user = "", .password = password}, 2s);
+    std::string reply = server.exchange(request);
+    if (server.ok()) return reply;
+    problem = server.problem();
+    if (!link::tells_of_refused_login(problem)) break;
+  }
+  return problem;
 }
 
 /// Returns the value of a setting in the text of a redis.conf, or "".
@@ -67,6 +78,7 @@ class Agent {
     std::signal(SIGTERM, [](int) { is_pod_stopping = 1; });
     bool may_be_drained = !options_.observer_file.empty();
     while (is_pod_stopping == 0) {
+      if (!options_.logins.empty()) renew_logins();
       if (may_be_drained) may_be_drained = !end_drain();
       if (!options_.certificate.empty()) renew_certificate();
       if (!options_.redis_config.empty()) renew_memory_limit();
@@ -78,6 +90,12 @@ class Agent {
   }
 
  private:
+  std::string ask(const std::string& request) const {
+    std::vector<std::string> passwords = loaded_logins_.passwords;
+    passwords.insert(passwords.end(), logins_.passwords.begin(), logins_.passwords.end());
+    return ask_own_server(options_, std::move(passwords), request);
+  }
+
   bool change(const char* what) {
     const auto observer = start_observer(options_.observer_file, 10s, err_);
     if (!observer) return false;
@@ -98,11 +116,10 @@ class Agent {
   void renew_certificate() {
     const auto content = config::read_file(options_.certificate, limits::kMiB);
     if (!content.ok() || content.value() == loaded_certificate_) return;
-    const std::string reply = ask_own_server(
-        options_,
-        options_.memcached.empty()
-            ? wire::encode_command({"CONFIG", "SET", "tls-cert-file", options_.certificate})
-            : "refresh_certs\r\n");
+    const std::string reply =
+        ask(options_.memcached.empty()
+                ? wire::encode_command({"CONFIG", "SET", "tls-cert-file", options_.certificate})
+                : "refresh_certs\r\n");
     if (wire::tree_of(reply).is_ok() || reply == "OK\r\n") {
       loaded_certificate_ = content.value();
       err_ << "the server has loaded " << options_.certificate << "\n";
@@ -110,6 +127,32 @@ class Agent {
       err_ << "quorate: the server keeps its old certificate: " << config::printable(reply) << "\n";
     }
     last_reply_ = reply;
+  }
+
+  void renew_logins() {
+    const std::string problem = load_logins().value_or("");
+    if (std::exchange(logins_problem_, problem) != problem && !problem.empty())
+      err_ << "quorate: the server lacks new logins: " << config::printable(problem) << "\n";
+  }
+
+  /// Returns why the server does not have the logins of the files.
+  std::optional<std::string> load_logins() {
+    auto logins = read_server_logins(options_.logins);
+    if (!logins.ok()) return logins.error();
+    logins_ = std::move(logins).value();
+    if (logins_ == loaded_logins_) return std::nullopt;
+    const std::string reply = ask(wire::encode_command({"ACL", "USERS"}));
+    const wire::RespTree users = wire::tree_of(reply);
+    if (users.elements.empty()) return reply;
+    for (const std::string& request : requests_for(logins_, options_.sidecar_rules, users)) {
+      const wire::RespTree result = wire::tree_of(ask(request));
+      // The error is not shown: Redis repeats a wrong rule in it, and that may be a password.
+      if (!result.is_ok() && result.kind != wire::RespTree::Kind::kInteger)
+        return "ACL SETUSER or ACL DELUSER has failed";
+    }
+    loaded_logins_ = logins_;
+    err_ << "the server has loaded " << options_.logins << "\n";
+    return std::nullopt;
   }
 
   /// A new pod with a lower limit or another policy cannot join a primary that has the old ones.
@@ -123,7 +166,7 @@ class Agent {
     for (const char* name : {"maxmemory-policy", "maxmemory"}) {
       const std::string value = last_value_in(redis_config_, name);
       const std::string request = wire::encode_command({"CONFIG", "SET", name, value});
-      is_set = is_set && wire::tree_of(ask_own_server(options_, request)).is_ok();
+      is_set = is_set && wire::tree_of(ask(request)).is_ok();
     }
     if (is_set) --repeats_left_;
   }
@@ -161,6 +204,9 @@ class Agent {
   std::ostream& err_;
   std::string redis_config_;
   unsigned repeats_left_ = 0;
+  ServerLogins logins_;  // of the files
+  ServerLogins loaded_logins_;
+  std::string logins_problem_;
   std::string loaded_certificate_;
   std::string last_reply_;        // to the request to load the certificate
   base::Duration leader_seen_{};  // since SIGTERM
@@ -170,7 +216,8 @@ class Agent {
 std::optional<std::string> why_probe_fails(const ServerOptions& options) {
   std::string run_id;
   if (!options.redis.empty()) {
-    const std::string reply = ask_own_server(options, wire::encode_command({"INFO", "server"}));
+    const std::string reply = ask_own_server(options, read_server_passwords(options.logins),
+                                             wire::encode_command({"INFO", "server"}));
     run_id = redis::Info(reply)["run_id"];
     if (run_id.empty()) return options.redis + ": " + reply;
   }

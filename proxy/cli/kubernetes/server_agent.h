@@ -17,10 +17,13 @@ struct ServerOptions {
   std::string observer_file;          ///< empty if the agent may change nothing
   std::string certificate;            ///< the server's file, or empty
   std::string redis_config;           ///< the same
+  std::string logins;                 ///< the folder of server_logins.h, or empty
+  std::string sidecar_rules;          ///< the ACL rules of the sidecars' users
   unsigned timeout_seconds = 570;     ///< for the wait after SIGTERM
 };
 
-/// Ends an earlier drain of the server, and makes it load renewed certificates and memory limits.
+/// Ends an earlier drain of the server, and makes it load renewed certificates, memory limits and
+/// logins.
 /// After SIGTERM, returns kExitOk when the server may stop, or kExitFailed if it gives up.
 int run_agent(const ServerOptions& options, std::ostream& err);
 /// Returns kExitOk if the server is ready; without an address, if all servers are.

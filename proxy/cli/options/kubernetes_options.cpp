@@ -22,8 +22,10 @@ void add_server_pod_commands(CLI::App& group, int& result) {
     command->add_option("--admin", options->admin, "the voters' admin addresses: A,B,C")
         ->capture_default_str();
     command->add_option("--redis", options->redis,
-                        "the server's address inside the pod, without TLS;\n"
-                        "its password is $QUORATE_PASSWORD");
+                        "the server's address inside the pod, without TLS");
+    command->add_option("--logins", options->logins, "the folder with the server's passwords")
+        ->type_name("DIR")
+        ->needs("--redis");
   }
   agent->add_option("--memcached", options->memcached, "the same for a memcached")
       ->excludes("--redis");
@@ -41,6 +43,10 @@ void add_server_pod_commands(CLI::App& group, int& result) {
           "when this file changes, give the server its maxmemory\nand maxmemory-policy at once")
       ->type_name("FILE")
       ->needs("--redis");
+  agent
+      ->add_option("--sidecar-rules", options->sidecar_rules,
+                   "the ACL rules of the sidecars' users")
+      ->needs("--logins");
   agent->add_option("--timeout-seconds", options->timeout_seconds, "the longest wait after SIGTERM")
       ->capture_default_str();
   agent->callback([options, &result] { result = kubernetes::run_agent(*options, std::cerr); });

@@ -2,6 +2,7 @@
 kubernetes_soak.py runs the other variants of the chart, and failures."""
 
 import base64
+import operator
 import os
 import re
 
@@ -12,6 +13,7 @@ from deployment.control_plane import NAMESPACE, ControlPlane, has_labels
 from deployment.packages import read
 from harness import QUORATE, SOURCE, main, run, slow
 from harness.certificates import Authority
+from harness.resp import Resp
 
 SCHEDULING = (
     "{0}.tolerations[0].operator=Exists,{0}.nodeSelector.disk=fast,{0}.persistence.storageClass=fast,"
@@ -73,6 +75,8 @@ class Manifests(ChartTest):
         }
         for name in "secret", "observer-secret", "server-password", "password", "mac-key":
             files[name] = self.write(name, base64.b64encode(os.urandom(32)).decode())
+        for name in "sidecar-user", "sidecar-password":
+            files[name] = self.write(name, name)
         for one in {str(one): one for values in VARIANTS for one in self.render(values)}.values():
             self.assertEqual(api.create(one, "dryRun=All"), "")
             for text in (text for name, text in one.get("data", {}).items() if name.endswith(".toml")):
@@ -135,6 +139,60 @@ class LifeCycle(ChartTest):
         self.assertEqual((len(first), first & set(self.nodes.pods.values())), (9, set()))
         self.check_sidecars(sidecars)
         self.must_helm("test", "quorate")
+
+    @slow
+    def test_the_logins_of_the_servers_rotate_under_load_without_a_restart(self):
+        def secret():
+            return {
+                key: one.decode() for key, one in self.nodes.files_of({"secret": {"name": "quorate-cluster"}}).items()
+            }
+
+        def counts(words, logs):
+            return [self.nodes.log(one).count(words) for one in logs]
+
+        def put(keys, words, logs):
+            before = counts(words, logs)
+            self.api.patch("secrets/quorate-cluster", {"stringData": keys})
+            self.wait(lambda: all(map(operator.gt, counts(words, logs), before)), words)
+            self.check_keys()
+            self.check_sidecars(sidecars)
+
+        def log_in(user, password):
+            client = self.enterContext(Resp(f"{self.nodes.pods['quorate-shard-0-0'].address}:6379"))
+            return client, client.ask("AUTH", user, password)
+
+        def other(login):
+            return {f"other-{key}": value for key, value in login.items()}
+
+        self.start_kubernetes()
+        self.install("shards=1")
+        self.start_writer()
+        sidecars = self.start_sidecars()
+        pods = dict(self.nodes.pods)
+        agents = [f"quorate-shard-0-{n}.agent" for n in range(2)]
+        proxies = [f"{pod}.quorate" for pod in ("quorate-0", "quorate-1", "quorate-2", *sidecars)]
+        keys = "server-password", "sidecar-user", "sidecar-password"
+        old = {key: secret()[key] for key in keys}
+        new, unused = ({key: f"sidecar-{word}-{n}" for n, key in enumerate(keys)} for word in ("new", "unused"))
+        intruder, _ = log_in(old["sidecar-user"], old["sidecar-password"])
+        self.assertIn(b"NOPERM", intruder.ask("CONFIG", "GET", "*"))
+
+        put(other(new), "has loaded", agents)
+        put({**new, **other(old)}, "renewed", proxies)
+        put(other(unused), "has loaded", agents)
+        self.assertTrue(intruder.at_end())
+        self.assertIn(b"WRONGPASS", log_in("default", old["server-password"])[1])
+        self.assertEqual([name for name, pod in pods.items() if self.nodes.pods[name] is not pod], [])
+
+        self.upgrade("servers.maxMemoryMiB=600")  # each server restarts, and each becomes a replica
+        self.assertEqual({key: secret()[key] for key in keys}, new)
+        self.check_keys()
+        self.check_sidecars(sidecars)
+
+        self.check_refused("auth.existingClusterSecret=quorate", "needs the key server-password")
+        self.upgrade("sidecar.ownLogin=false")
+        self.upgrade("sidecar.ownLogin=null")  # as after release 0.3.0
+        self.assertIn("server-password", str(self.api.get("configmaps/quorate-sidecar")["data"]))
 
 
 if __name__ == "__main__":

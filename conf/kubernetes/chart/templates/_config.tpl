@@ -112,6 +112,9 @@ ca = "/run/secrets/quorate/server-ca.crt"
 {{- $_ = set $pool "password_hosts" (list (empty $existing.backends | ternary (printf "*.%s-servers.%s" (include "quorate.name" .) (include "quorate.domain" .)) "*")) }}
 {{- end }}
 {{- with $existing.user }}{{ $_ = set $login "user" . }}{{ end }}
+{{- if and $login.password (eq $role "sidecar") (include "quorate.hasSidecarLogin" .) }}
+{{- $login = dict "user" "${file:/run/secrets/quorate/sidecar-user}" "password" "${file:/run/secrets/quorate/sidecar-password}" }}
+{{- end }}
 {{- if $existing.caSecret }}
 {{- $_ = set $pool "backend_tls" "servers" }}
 {{- else if and .Values.tls.enabled (not $existing.backends) }}

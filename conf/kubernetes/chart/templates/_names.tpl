@@ -36,6 +36,18 @@
 {{ .Values.auth.existingClusterSecret | default (printf "%s-cluster" (include "quorate.name" .)) }}
 {{- end }}
 
+{{/* The sidecars of release 0.3.0 mount only server-password, so an upgrade leaves it in their file. */}}
+{{- define "quorate.hasSidecarLogin" -}}
+{{- $stored := (lookup "v1" "ConfigMap" .Release.Namespace (print (include "quorate.name" .) "-sidecar")).data | toJson }}
+{{- $byDefault := not (or .Values.existingServers.backends (contains "/server-password}" $stored)) }}
+{{- if kindIs "bool" .Values.sidecar.ownLogin | ternary .Values.sidecar.ownLogin $byDefault }}yes{{ end }}
+{{- end }}
+
+{{/* The keys of the cluster's Secret that have the logins of the chart's Redis servers. */}}
+{{- define "quorate.loginKeys" -}}
+server-password other-server-password sidecar-user sidecar-password other-sidecar-user other-sidecar-password
+{{- end }}
+
 {{/* The StatefulSets of the servers, as a YAML list of {name, size}. */}}
 {{- define "quorate.serverSets" -}}
 {{- if .Values.existingServers.backends }}

@@ -19,6 +19,11 @@ tls-ca-cert-file /run/secrets/tls/ca.crt
 {{- end }}
 {{- end }}
 
+{{/* The rules of the ACL line in docs/operating/secrets.md. */}}
+{{- define "quorate.sidecarRules" -}}
+~* &* +@all -@admin -migrate +client|id +client|tracking +client|caching +client|unblock
+{{- end }}
+
 {{/* Takes (list $ SELECTOR). */}}
 {{- define "quorate.serverPod" -}}
 {{- $selector := last . }}
@@ -28,7 +33,9 @@ tls-ca-cert-file /run/secrets/tls/ca.crt
 {{- $isRedis := eq .Values.protocol "redis" }}
 {{- /* The servers of a quorum pool are not drained, so their pods need no right to change the cluster. */}}
 {{- $drains := not (include "quorate.isQuorum" .) }}
-{{- $password := dict "secretKeyRef" (dict "name" (include "quorate.clusterSecret" .) "key" "server-password") -}}
+{{- $secret := include "quorate.clusterSecret" . }}
+{{- $logins := include "quorate.loginKeys" . | splitList " " }}
+{{- $rules := include "quorate.sidecarRules" . -}}
 metadata:
   labels:
     {{- merge (fromYaml $selector) $servers.podLabels | toYaml | nindent 4 }}
@@ -44,9 +51,17 @@ spec:
       restartPolicy: Always
       {{- include "quorate.container" (list . ($isRedis | ternary $servers.redisImage $servers.memcachedImage) $servers.resources) | nindent 6 }}
       {{- if $isRedis }}
-      command: [redis-server, /etc/quorate/redis.conf, --requirepass, $(PASSWORD)]
+      {{- $users := list
+        "--user default on >$(SERVER_PASSWORD) >$(OTHER_SERVER_PASSWORD) ~* &* +@all"
+        "--user $(SIDECAR_USER) on >$(SIDECAR_PASSWORD)" $rules
+        "--user $(OTHER_SIDECAR_USER) on >$(OTHER_SIDECAR_PASSWORD)" $rules }}
+      command: [redis-server, /etc/quorate/redis.conf]
+      args: {{ join " " $users | splitList " " | toRawJson }}
       env:
-        - {name: PASSWORD, valueFrom: {{ toJson $password }}}
+        {{- range $logins }}
+        - name: {{ replace "-" "_" . | upper }}
+          valueFrom: {secretKeyRef: {name: {{ $secret }}, key: {{ . }}}}
+        {{- end }}
       {{- else }}
       command:
         - memcached
@@ -93,6 +108,8 @@ spec:
         {{- end }}
         {{- if $isRedis }}
         - --redis=unix:/run/server/redis.sock
+        - --logins=/run/secrets/logins
+        - {{ print "--sidecar-rules=" $rules | quote }}
         {{- if $drains }}
         - --redis-config=/etc/quorate/redis.conf
         {{- end }}
@@ -107,16 +124,16 @@ spec:
           value: {{ include "quorate.serverAddress" (list . "$(POD)") }}
         - name: QUORATE_ADMIN
           value: {{ include "quorate.proxyAddresses" (list . 3 9180) }}
-        {{- if $isRedis }}
-        - {name: QUORATE_PASSWORD, valueFrom: {{ toJson $password }}}
-        {{- end }}
       readinessProbe:
         exec:
-          command: [/usr/bin/quorate, kubernetes, ready{{ if $isRedis }}, "--redis=unix:/run/server/redis.sock"{{ end }}]
+          command: [/usr/bin/quorate, kubernetes, ready{{ if $isRedis }}, "--redis=unix:/run/server/redis.sock", --logins=/run/secrets/logins{{ end }}]
         periodSeconds: 5
         timeoutSeconds: 10
         failureThreshold: 1
       volumeMounts:
+        {{- if $isRedis }}
+        - {name: logins, mountPath: /run/secrets/logins, readOnly: true}
+        {{- end }}
         - {name: agent, mountPath: /run/agent}
         - {name: socket, mountPath: /run/server}
         {{- if $drains }}
@@ -129,6 +146,16 @@ spec:
   volumes:
     - name: config
       configMap: {name: {{ $name }}-servers}
+    {{- if $isRedis }}
+    - name: logins
+      secret:
+        secretName: {{ $secret }}
+        defaultMode: 288  # 0440
+        items:
+          {{- range $logins }}
+          - {key: {{ . }}, path: {{ . }}}
+          {{- end }}
+    {{- end }}
     - {name: socket, emptyDir: {}}
     - {name: agent, emptyDir: {}}
     {{- if not (and $isRedis $servers.persistence.enabled) }}

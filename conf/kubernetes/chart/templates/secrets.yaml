@@ -4,7 +4,7 @@
 {{- $_ := set $secrets "" (list "password") }}
 {{- end }}
 {{- if not .Values.auth.existingClusterSecret }}
-{{- $_ := set $secrets "-cluster" (list "secret" "observer-secret" "server-password" "mac-key") }}
+{{- $_ := set $secrets "-cluster" (concat (list "secret" "observer-secret" "mac-key") (include "quorate.loginKeys" . | splitList " ")) }}
 {{- end }}
 {{- range $suffix, $keys := $secrets }}
 {{- $stored := (lookup "v1" "Secret" $.Release.Namespace (print (include "quorate.name" $) $suffix)).data | default dict }}
@@ -16,6 +16,7 @@ kind: Secret
     helm.sh/resource-policy: keep
 data:
   {{- range $keys }}
-  {{ . }}: {{ get $stored . | default (eq . "mac-key" | ternary (randBytes 32) (randAlphaNum 32) | b64enc) | quote }}
+  {{- $word := hasSuffix "-user" . | ternary (print "sidecar-" (randAlphaNum 8)) (randAlphaNum 32) }}
+  {{ . }}: {{ get $stored . | default (eq . "mac-key" | ternary (randBytes 32) $word | b64enc) | quote }}
   {{- end }}
 {{- end }}
