@@ -106,6 +106,25 @@ Verdict check_majorities(const ClusterMap& map, const Backend& backend) {
                     " slots would have no majority and would refuse reads and writes");
 }
 
+/// Refuses if the shard needs `backend` for min_copies, which is at least 1. A server that drains
+/// stays in sync for a moment, but must not count: a second drain may follow at once.
+Verdict check_copies(const ClusterMap& map, const Backend& backend) {
+  const Shard* shard = shard_of(map, backend);
+  if (shard == nullptr || map.cluster_version < 4) return std::nullopt;
+  const auto is_copy = [&](const Backend* server) {
+    const ShardReplica* replica = shard->find_replica(server->serial);
+    return server->state != BackendState::kDraining && server->state != BackendState::kEjected &&
+           (server->serial == shard->primary.backend ||
+            (replica != nullptr && replica->stage == ReplicaStage::kInSync));
+  };
+  const auto copies =
+      std::ranges::count_if(servers_of(map, map.pools.at(backend.pool), *shard), is_copy);
+  if (!is_copy(&backend) || copies != shard->min_copies) return std::nullopt;
+  return refuse(RefusalKind::kFloor, "without " + name_of(map, backend) +
+                                         " its shard would have too few copies (min_copies = " +
+                                         std::to_string(shard->min_copies) + ")");
+}
+
 Verdict check_zone(const ClusterMap& map, const Backend& backend) {
   if (backend.spec.zone.empty() || backend.spec.spare) return std::nullopt;
   const Shard* shard = shard_of(map, backend);
@@ -225,7 +244,7 @@ Verdict check(const ClusterMap& map, const DrainBackend& change) {
   }
   if (is_primary(map, backend)) {
     if (backend.state == BackendState::kUp && has_failover_target(map, *shard_of(map, backend))) {
-      return std::nullopt;
+      return change.force ? std::nullopt : check_copies(map, backend);
     }
     return conflict(
         map, backend,
@@ -235,6 +254,7 @@ Verdict check(const ClusterMap& map, const DrainBackend& change) {
   }
   if (change.force) return std::nullopt;
   if (Verdict refusal = check_replicas(map, backend)) return refusal;
+  if (Verdict refusal = check_copies(map, backend)) return refusal;
   return check_floor(map, backend, BackendState::kDraining);
 }
 

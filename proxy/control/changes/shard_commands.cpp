@@ -54,7 +54,8 @@ class ShardPlanner {
     if (verb == "eject") return finish(eject(shard, server));
     if (verb == "drain") {
       const bool stops_writes = !request_.force && is_needed_for_writes(shard, server);
-      return finish(stops_writes ? PlanError(refusal_for_copies(shard)) : drain(shard, server));
+      return finish(stops_writes ? PlanError(refusal_for_copies(shard))
+                                 : drain(shard, server, request_.force));
     }
     if (verb == "weight") return finish(set_weight(shard, server));
     if (verb == "replace") return finish(replace(shard, server));
@@ -305,7 +306,7 @@ class ShardPlanner {
     return problem;
   }
 
-  PlanError drain(const Shard& shard, const Backend& server) {
+  PlanError drain(const Shard& shard, const Backend& server, bool force) {
     command_.text = "drain " + name_of(server);
     note_copies_without(shard, server);
     if (server.serial == shard.primary.backend) {
@@ -314,7 +315,7 @@ class ShardPlanner {
       command_.awaits.demoted = server.spec.address;
       if (server.state == BackendState::kDraining) return std::nullopt;
     }
-    return then_do(cluster::DrainBackend{server.serial, request_.force});
+    return then_do(cluster::DrainBackend{server.serial, force});
   }
 
   PlanError drain_and_remove(const Backend& server) {
@@ -333,8 +334,10 @@ class ShardPlanner {
     if (!can_fail_over(shard)) return give_up(shard, server);
     remove_afterwards(command_, request_, map_, server);
     command_.awaits.demoted = server.spec.address;
-    PlanError problem =
-        server.state == BackendState::kEjected ? std::nullopt : drain(shard, server);
+    // change() has checked min_copies, which the removal may lower.
+    PlanError problem = server.state == BackendState::kEjected
+                            ? std::nullopt
+                            : drain(shard, server, /*force=*/true);
     command_.text = "remove " + name_of(server) + " when a replica has been promoted";
     return problem;
   }

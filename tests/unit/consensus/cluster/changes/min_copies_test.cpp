@@ -70,6 +70,21 @@ TEST_CASE("a third server raises min_copies once all three are in sync, until on
   CHECK(one.shard().min_copies == 1);
 }
 
+TEST_CASE("a second drain counts the first one, although its server is still in sync") {
+  for (const std::string servers : {"ab", "abc"}) {
+    for (const char first : servers) {
+      for (const char second : servers) {
+        if (first == second) continue;
+        OneShard one(servers.size());
+        one.set_in_sync(servers);
+        done(one.map, DrainBackend{one.server(first).backend});
+        check_refused(one.map, DrainBackend{one.server(second).backend}, "too few copies");
+        done(one.map, DrainBackend{one.server(second).backend, true});
+      }
+    }
+  }
+}
+
 TEST_CASE("a replacement changes min_copies neither in a pair nor in a shard of three") {
   for (const uint32_t servers : {2U, 3U}) {
     OneShard one(servers);
