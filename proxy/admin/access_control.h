@@ -11,6 +11,7 @@
 // operator if Sec-Fetch-Site tells of such a page.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -25,9 +26,10 @@ namespace quorate::admin {
 inline constexpr std::string_view kByCertificate = "Certificate";
 
 struct Operator {
-  /// An entry of admin.operators; or "token:" and the unproven name in the header Quorate-User.
+  /// A name from [admin]; or "token:" and the unproven name in the header Quorate-User.
   std::string name;
-  bool has_certificate = false;
+  bool is_named = false;  ///< the name is from [admin], and is proved
+  config::OperatorRole role = config::OperatorRole::kAll;
 };
 
 class AccessControl {
@@ -39,18 +41,26 @@ class AccessControl {
   bool accepts_host(const HttpRequest& request);
   /// Returns false if a page of another site has caused the request.
   bool accepts_origin(const HttpRequest& request);
-  /// Returns nullopt unless the request has an operator's certificate, `token`, or the token's
-  /// authorization_for().
-  std::optional<Operator> authenticate(const HttpRequest& request, const std::string& token);
+  /// Returns nullopt unless the request proves an operator's certificate, an operator's token, or
+  /// `token`, which is the proxy's own (token.h).
+  std::optional<Operator> authenticate(const HttpRequest& request, const std::string& token,
+                                       uint64_t unix_seconds);
+  /// Returns the reason to refuse `who`, and logs it. `what` is the part of the request that needs
+  /// the role `needed`.
+  std::string refuse_role(const HttpRequest& request, const Operator& who,
+                          config::OperatorRole needed, std::string_view what);
   const common::Refusals& refusals() const { return refusals_; }
 
  private:
   bool is_open_page(const HttpRequest& request) const;
-  /// Returns the entry of admin.operators that the request's certificate proves, or "".
-  std::string operator_in(const HttpRequest& request) const;
+  std::optional<Operator> operator_of_certificate(const HttpRequest& request) const;
+  /// `signed_at` is the time that the request's signature names, if it has one.
+  std::optional<Operator> operator_of_token(const HttpRequest& request,
+                                            std::optional<uint64_t> signed_at) const;
 
   const config::AdminSettings& settings_;
-  common::Refusals refusals_{"admin request refused", {"host", "origin", "token", "operator"}};
+  common::Refusals refusals_{"admin request refused",
+                             {"host", "origin", "token", "operator", "role"}};
 };
 
 }  // namespace quorate::admin

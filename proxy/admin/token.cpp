@@ -81,6 +81,14 @@ std::string folder_of_token(uint16_t port) {
   return newest;
 }
 
+std::string hmac_of(std::string_view token, const std::string& text) {
+  std::array<unsigned char, 32> digest{};
+  ASSERT(HMAC(EVP_sha256(), token.data(), static_cast<int>(token.size()),
+              reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data(),
+              nullptr) != nullptr);
+  return base::hex_of(digest);
+}
+
 }  // namespace
 
 base::Result<std::string, std::string> create_token(uint16_t port) {
@@ -137,11 +145,14 @@ std::string authorization_for(std::string_view token, std::string_view ip, uint1
   constexpr std::string_view kMapped = "::ffff:";
   if (ip.starts_with(kMapped)) ip.remove_prefix(kMapped.size());
   const std::string address = std::string(ip.substr(0, ip.find('%'))) + ' ' + std::to_string(port);
-  std::array<unsigned char, 32> digest{};
-  ASSERT(HMAC(EVP_sha256(), token.data(), static_cast<int>(token.size()),
-              reinterpret_cast<const unsigned char*>(address.data()), address.size(), digest.data(),
-              nullptr) != nullptr);
-  return "Quorate-HMAC " + base::hex_of(digest);
+  return "Quorate-HMAC " + hmac_of(token, address);
+}
+
+std::string signed_authorization(std::string_view token, uint64_t unix_seconds,
+                                 std::string_view head, std::string_view body) {
+  const std::string time = std::to_string(unix_seconds) + ' ';
+  return std::string(kSigned) + time +
+         hmac_of(token, (time + std::string(head) + '\n').append(body));
 }
 
 bool same_token(std::string_view given, std::string_view token) {

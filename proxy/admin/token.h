@@ -1,5 +1,6 @@
 // The token that authorizes changes through the admin port. Each process writes a new token to a
 // file that only its user can read. So `quorate reload` needs no setup, and a web page is refused.
+// An operator's token comes from the configuration instead, and also works from other hosts.
 #pragma once
 
 #include <cstdint>
@@ -28,6 +29,14 @@ std::string read_note(uint16_t port);
 /// value is an HMAC of that address, so another program that listens on this host learns nothing
 /// that the proxy would accept.
 std::string authorization_for(std::string_view token, std::string_view ip, uint16_t port);
+
+/// The value of Authorization for an operator's token begins with this. Then come the time in Unix
+/// seconds, a blank, and an HMAC of the time and the request. So whoever reads plain HTTP does not
+/// learn the token, and can only repeat the same request while that time is recent.
+inline constexpr std::string_view kSigned = "Quorate-Signature ";
+/// Returns that value. `head` is the method, a blank, and the path with its query.
+std::string signed_authorization(std::string_view token, uint64_t unix_seconds,
+                                 std::string_view head, std::string_view body);
 
 bool same_token(std::string_view given, std::string_view token);
 

@@ -20,6 +20,8 @@
 #include "proxy/admin/token.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/client/blocking_socket.h"
+#include "proxy/common/clock.h"
+#include "proxy/config/substitution.h"
 #include "proxy/config/utf8.h"
 #include "proxy/drill/report/report.h"
 #include "proxy/exit_code.h"
@@ -60,7 +62,7 @@ std::string add_token(const client::BlockingSocket& socket, const config::Addres
   // The token belongs to the proxy that has this port on this host.
   if (!socket.ends_on_this_host())
     return "is on another host; run this command on that host, or with the certificate of an "
-           "operator";
+           "operator, or with $QUORATE_TOKEN_FILE";
   if (!address.tls && admin::find_tls_note(address.port)) {
     return "this port speaks only TLS: write https:// before the address";
   }
@@ -69,6 +71,20 @@ std::string add_token(const client::BlockingSocket& socket, const config::Addres
   request +=
       "Authorization: " + admin::authorization_for(token.value(), socket.peer_ip(), address.port) +
       "\r\nQuorate-User: " + base::printable(operator_name(), kLongestLine) + "\r\n";
+  return {};
+}
+
+/// Like add_token(), for an operator's token. Reads the file each time, because the token may
+/// rotate.
+std::string add_signature(const std::string& head, const std::string& body, std::string& request) {
+  const std::string file = operator_token_file();
+  const auto content = config::read_file(file, kLongestLine);
+  if (!content.ok()) return "$QUORATE_TOKEN_FILE: " + file + ": " + content.error();
+  const std::vector<std::string> tokens = config::tokens_in(content.value());
+  if (tokens.empty()) return "$QUORATE_TOKEN_FILE: " + file + " has no token";
+  request += "Authorization: " +
+             admin::signed_authorization(tokens.front(), common::unix_seconds(), head, body) +
+             "\r\n";
   return {};
 }
 
@@ -116,7 +132,10 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
   if (connected.ok()) {
     client::BlockingSocket socket = std::move(connected).value();
     std::string request = head + " HTTP/1.1\r\nHost: localhost\r\n";
-    if (with_token) problem = add_authorization(socket, address.value(), request);
+    if (with_token) {
+      problem = operator_token_file().empty() ? add_authorization(socket, address.value(), request)
+                                              : add_signature(head, body, request);
+    }
     if (problem.empty()) {
       request +=
           "Content-Length: " + std::to_string(body.size()) + "\r\nConnection: close\r\n\r\n" + body;
@@ -177,6 +196,11 @@ std::string answering_admin(const std::string& list, bool needs_token) {
     if (probe.exit_code == kExitUnreachable && probe.was_sent) frozen.insert(admin);
   }
   return list.substr(begin);
+}
+
+std::string operator_token_file() {
+  const char* file = std::getenv("QUORATE_TOKEN_FILE");
+  return file != nullptr ? file : "";
 }
 
 bool has_token_of(const std::string& admin) {

@@ -40,6 +40,10 @@ struct AdminAnswer {
 /// functions below take such a list, too.
 std::string answering_admin(const std::string& list, bool needs_token = false);
 
+/// Returns $QUORATE_TOKEN_FILE, or "". If it is set, its first token replaces the proxy's own
+/// token.
+std::string operator_token_file();
+
 /// Returns true if the proxy at this one address runs on this host, and this user has its token.
 bool has_token_of(const std::string& admin);
 

@@ -25,7 +25,8 @@ constexpr const char* kFooter =
     "Exit codes: 0 ok, 1 failed, 2 usage, 3 configuration, 4 unreachable, 5 no leader,\n"
     "6 a drill's hypothesis did not hold.\n"
     "Environment: QUORATE_ADMIN is the default of --admin; QUORATE_CACERT, QUORATE_CERT and\n"
-    "QUORATE_KEY are those of --cacert, --cert and --key.\n"
+    "QUORATE_KEY are those of --cacert, --cert and --key. QUORATE_TOKEN_FILE has an\n"
+    "operator's token.\n"
     "Configuration: conf/quorate.toml lists every key, its unit and its default.";
 
 /// CLI11's envname() would override an --admin, because several commands share one variable.

@@ -57,6 +57,13 @@ inline constexpr auto kChoices<MemberRole> = std::to_array<Choice<MemberRole>>({
 });
 
 template <>
+inline constexpr auto kChoices<OperatorRole> = std::to_array<Choice<OperatorRole>>({
+    {"read", OperatorRole::kRead},
+    {"drain", OperatorRole::kDrain},
+    {"all", OperatorRole::kAll},
+});
+
+template <>
 inline constexpr auto kChoices<Discovery> = std::to_array<Choice<Discovery>>({
     {"none", Discovery::kNone},
     {"sentinel", Discovery::kSentinel},

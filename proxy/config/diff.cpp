@@ -197,6 +197,23 @@ class Comparison {
     if (changes_.size() == changes) add(line.path, "order changed", Reload::kLive);
   }
 
+  void compare_member(const AdminSettings& before, const AdminSettings& after,
+                      std::vector<OperatorSettings> AdminSettings::*list, const Line& line) {
+    const auto name_of = [](const OperatorSettings& one) {
+      return one.secrets.contains("name") ? std::string(kSecret) : one.name;
+    };
+    const auto on_removed = [&](const OperatorSettings& old) {
+      add(line.path, "- " + name_of(old), Reload::kLive);
+    };
+    const auto on_added = [&](const OperatorSettings& fresh) {
+      add(line.path, "+ " + name_of(fresh) + " (role " + text_of(fresh.role) + ")", Reload::kLive);
+    };
+    const auto on_kept = [&](const OperatorSettings& old, const OperatorSettings& fresh) {
+      compare(old, fresh, line.path + "[" + name_of(fresh) + "].");
+    };
+    compare_named(before.*list, after.*list, line.path, on_removed, on_added, on_kept);
+  }
+
   /// Calls `on_removed(old)`, and then `on_added(fresh)` or `on_kept(old, fresh)` in the new order.
   template <class T>
   void compare_named(const std::vector<T>& before, const std::vector<T>& after,

@@ -39,6 +39,16 @@ std::string shown(const std::vector<BootstrapMember>& list, const KeyTraits&, bo
   return text + "]";
 }
 
+std::string shown(const std::vector<OperatorSettings>& list, const KeyTraits&, bool) {
+  std::string text = list.empty() ? "[" : "[\n";
+  for (const OperatorSettings& one : list) {
+    text += "  { name = " + shown(one.name, {}, one.secrets.contains("name")) +
+            ", role = " + toml_of(one.role) +
+            (one.token.empty() ? "" : ", token = " + std::string(kRedacted)) + " },\n";
+  }
+  return text + "]";
+}
+
 template <class Owner, class Member>
 std::string shown_member(const Owner& owner, Member member, const Key<Owner>& key) {
   return shown(field_of(owner, member), key.traits, owner.secrets.contains(key.name));

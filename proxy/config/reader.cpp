@@ -87,7 +87,15 @@ class SettingsReader : public ValueReader {
   using ValueReader::read;
   void read(const Value& value, const Field& field, std::vector<Address>& target);
   void read(const Value& value, const Field& field, std::vector<BackendSettings>& target);
-  void read(const Value& value, const Field& field, std::vector<RuleSettings>& target);
+  void read(const Value& value, const Field& field, std::vector<RuleSettings>& target) {
+    read_tables(value, field, target, "a rule", "this rule");
+  }
+  void read(const Value& value, const Field& field, std::vector<OperatorSettings>& target) {
+    read_tables(value, field, target, "an operator", "this operator");
+  }
+  template <class Owner>
+  void read_tables(const Value& value, const Field& field, std::vector<Owner>& target,
+                   const std::string& any_table, const std::string& this_table);
   std::optional<Address> read_listener(const Value& value, const Field& field);
   BackendSettings read_backend(const Value& value, const Field& field);
 
@@ -140,6 +148,7 @@ void SettingsReader::read_entry(const Entry& entry, const Key<Owner>& key, Owner
         std::string example;
         if constexpr (!std::is_same_v<T, std::vector<Address>> &&
                       !std::is_same_v<T, std::vector<BootstrapMember>> &&
+                      !std::is_same_v<T, std::vector<OperatorSettings>> &&
                       !std::is_same_v<T, std::vector<RuleSettings>> &&
                       !std::is_same_v<T, std::vector<BackendSettings>>) {
           const Owner defaults{};
@@ -386,8 +395,9 @@ void SettingsReader::read(const Value& value, const Field& field,
   }
 }
 
-void SettingsReader::read(const Value& value, const Field& field,
-                          std::vector<RuleSettings>& target) {
+template <class Owner>
+void SettingsReader::read_tables(const Value& value, const Field& field, std::vector<Owner>& target,
+                                 const std::string& any_table, const std::string& this_table) {
   const std::string wanted = "tables, each written [[" + field.path + "]]";
   const Array* list = value.array();
   if (list == nullptr) return refuse_type(value, field, wanted);
@@ -395,8 +405,8 @@ void SettingsReader::read(const Value& value, const Field& field,
     if (element.table() == nullptr) return refuse_type(element, field, wanted);
     const std::string path = field.path + "." + std::to_string(target.size());
     locations_.set(path, element.location);
-    read_keys(*element.table(), target.emplace_back(), path, "a rule");
-    report_missing<RuleSettings>(*element.table(), element.location, path, "this rule");
+    read_keys(*element.table(), target.emplace_back(), path, any_table);
+    report_missing<Owner>(*element.table(), element.location, path, this_table);
   }
 }
 

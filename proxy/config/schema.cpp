@@ -162,6 +162,27 @@ constexpr auto kKeysOf<A> = std::to_array<Key<A>>({
     {"hosts", &A::hosts, {.validator = problem_with_host_pattern}},
     {"tls", &A::tls},
     {"operators", &A::operators, {.validator = certificate_name}},
+    {"operator", &A::operators_with_roles},
+});
+
+std::optional<std::string> operator_name(std::string_view text) {
+  return text.empty() ? "cannot be empty" : certificate_name(text);
+}
+
+// The admin port does not limit the rate of guesses.
+std::optional<std::string> operator_tokens(std::string_view text) {
+  constexpr size_t kShortest = 32;
+  const std::vector<std::string> tokens = tokens_in(std::string(text));
+  const auto is_short = [](const std::string& token) { return token.size() < kShortest; };
+  if (!tokens.empty() && std::ranges::none_of(tokens, is_short)) return credential(text);
+  return "each token must have at least 32 characters, as `openssl rand -base64 32` prints them";
+}
+
+template <>
+constexpr auto kKeysOf<OperatorSettings> = std::to_array<Key<OperatorSettings>>({
+    {"name", &OperatorSettings::name, {.validator = operator_name, .required = true}},
+    {"role", &OperatorSettings::role, {.required = true}},
+    {"token", &OperatorSettings::token, {.validator = operator_tokens, .secret = true}},
 });
 
 template <>
@@ -459,6 +480,7 @@ std::span<const Key<Owner>> keys_of() {
 template std::span<const Key<Settings>> keys_of();
 template std::span<const Key<LogSettings>> keys_of();
 template std::span<const Key<AdminSettings>> keys_of();
+template std::span<const Key<OperatorSettings>> keys_of();
 template std::span<const Key<ClusterSettings>> keys_of();
 template std::span<const Key<PoolSettings>> keys_of();
 template std::span<const Key<BackendSettings>> keys_of();

@@ -69,8 +69,12 @@ struct FieldTypes<LogSettings> {
 };
 template <>
 struct FieldTypes<AdminSettings> {
-  using Type =
-      MemberOf<AdminSettings, std::optional<Address>, std::vector<std::string>, tls::Choice>;
+  using Type = MemberOf<AdminSettings, std::optional<Address>, std::vector<std::string>,
+                        std::vector<OperatorSettings>, tls::Choice>;
+};
+template <>
+struct FieldTypes<OperatorSettings> {
+  using Type = MemberOf<OperatorSettings, std::string, OperatorRole>;
 };
 template <>
 struct FieldTypes<ClusterSettings> {

@@ -1,6 +1,8 @@
 #include "proxy/config/settings.h"
 
 #include <algorithm>
+#include <iterator>
+#include <sstream>
 
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard_name.h"
@@ -13,6 +15,11 @@ std::string Address::text() const {
   if (is_unix()) return "unix:" + path;
   const bool v6 = host.find(':') != std::string::npos;
   return (v6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
+}
+
+std::vector<std::string> tokens_in(const std::string& text) {
+  std::istringstream words(text);
+  return {std::istream_iterator<std::string>(words), {}};
 }
 
 bool is_member_name(std::string_view name) {

@@ -57,6 +57,7 @@ enum class Reads : uint8_t {
 };
 enum class Compress : uint8_t { kRead, kOn };
 enum class MemberRole : uint8_t { kVoter, kLearner, kObserver };
+enum class OperatorRole : uint8_t { kRead, kDrain, kAll };  ///< see control/api/operator_roles.h
 
 inline constexpr uint64_t kKibibyte = 1024;
 inline constexpr uint64_t kMebibyte = 1024 * kKibibyte;
@@ -248,11 +249,25 @@ struct LogSettings {
   bool operator==(const LogSettings&) const = default;
 };
 
+/// Returns the tokens in the value of a key `token`, or in a token file. White space separates
+/// them.
+std::vector<std::string> tokens_in(const std::string& text);
+
+struct OperatorSettings {
+  std::string name{};
+  OperatorRole role = OperatorRole::kRead;
+  std::string token{};  ///< if empty, a client certificate with `name` proves the operator
+
+  SecretKeys secrets{};
+  bool operator==(const OperatorSettings&) const = default;
+};
+
 struct AdminSettings {
   std::optional<ListenAddress> listen = ListenAddress{"127.0.0.1", 9180, ""};  ///< TCP only
   std::vector<std::string> hosts{};  ///< allowed Host headers, as patterns (host_pattern.h)
   tls::Choice tls{};
-  std::vector<std::string> operators{};  ///< names in the client certificates that may make changes
+  std::vector<std::string> operators{};  ///< names in client certificates; they have the role all
+  std::vector<OperatorSettings> operators_with_roles{};
 
   SecretKeys secrets{};
   bool operator==(const AdminSettings&) const = default;

@@ -13,9 +13,11 @@
 #include "proxy/admin/drill_routes.h"
 #include "proxy/admin/page/files.h"
 #include "proxy/admin/replies.h"
+#include "proxy/admin/token.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/common/log.h"
+#include "proxy/control/api/operator_roles.h"
 #include "proxy/control/changes/io/outcome_page.h"
 #include "proxy/drill/report/report.h"
 
@@ -75,14 +77,11 @@ bool offers_token(const HttpRequest& request) {
 struct Call : AdminParts {
   const HttpRequest& request;
   Respond respond;
+  bool sees_client_data = false;  ///< the sender has the role read, or all
 
-  /// True also for an operator's certificate with kByCertificate.
-  /// REQUIRES: the route takes a token, so a wrong token was refused.
-  bool has_token() const { return offers_token(request); }
-
-  /// Returns a callback that sends JSON, in which only the token's owner sees the clients' data.
+  /// Returns a callback that sends JSON, without the client data that the sender may not see.
   Respond guard_client_data() const {
-    if (has_token()) return respond;
+    if (sees_client_data) return respond;
     return [send = respond](HttpResponse response) {
       response.body = admin::without_client_data(std::move(response.body));
       send(std::move(response));
@@ -136,10 +135,12 @@ void metrics_route(const Call& call) {
                      call.send_as(kPrometheus));
 }
 
-void status_route(const Call& call) { call.pages.status(call.has_token(), call.send_as(kJson)); }
+void status_route(const Call& call) {
+  call.pages.status(call.sees_client_data, call.send_as(kJson));
+}
 
 void top(const Call& call) {
-  call.pages.top(call.has_token(), query_value(call.request.query, "scope") == "local",
+  call.pages.top(call.sees_client_data, query_value(call.request.query, "scope") == "local",
                  call.send_as(kJson));
 }
 
@@ -158,8 +159,8 @@ void slowlog(const Call& call) {
       base::parse_integer<size_t>(query_value(call.request.query, "count").value_or("128"));
   if (!count) return call.respond(text(400, "count must be a number\n"));
   const std::string pool = query_value(call.request.query, "pool").value_or("");
-  send_about_pool(call,
-                  call.pages.slowlog(pool, std::min(*count, kMaxSlowEntries), call.has_token()));
+  send_about_pool(
+      call, call.pages.slowlog(pool, std::min(*count, kMaxSlowEntries), call.sees_client_data));
 }
 
 void agreed_pools(const Call& call) {
@@ -167,16 +168,13 @@ void agreed_pools(const Call& call) {
   call.respond(toml ? text(200, std::move(*toml)) : text(404, "the cluster has no such pool\n"));
 }
 
-HttpResponse needs_token() { return text(401, "needs the token: Authorization: Bearer …\n"); }
-
 void workload_route(const Call& call) {
-  if (!call.has_token()) return call.respond(needs_token());
   call.pages.encoded_workload(call.send_as("application/octet-stream"));
 }
 
 template <auto page>
-void for_token_only(const Call& call) {
-  call.respond(call.has_token() ? text(200, (call.pages.*page)()) : needs_token());
+void text_page(const Call& call) {
+  call.respond(text(200, (call.pages.*page)()));
 }
 
 void change(const Call& call) { call.changes.change(call.request.body, as_json(call.respond)); }
@@ -264,7 +262,7 @@ void report_as_page(const Call& call) {
   const std::string* report = report_named(call, ".html");
   if (report == nullptr) return call.respond(text(404, "there is no report of that drill\n"));
   call.respond(admin::report_file(
-      drill::report_page(call.has_token() ? *report : admin::without_client_data(*report))));
+      drill::report_page(call.sees_client_data ? *report : admin::without_client_data(*report))));
 }
 
 void list_reports(const Call& call) {
@@ -280,34 +278,35 @@ struct Route {
   std::string_view method;
   std::string_view path;  ///< a "*" at the end stands for any rest
   void (*handle)(const Call&);
-  bool takes_token = false;  ///< true for a GET that shows more with the token
+  bool has_client_data = false;  ///< true for a GET that shows more to the role read
 };
 
-constexpr bool kTakesToken = true;
+constexpr bool kHasClientData = true;
 
+/// control/api/operator_roles.h says who may use each route.
 constexpr Route kRoutes[] = {
     {"GET", "/livez", [](const Call& call) { call.respond(text(200, "ok\n")); }},
     {"GET", "/readyz", readyz},
     {"GET", "/metrics", metrics_route},
-    {"GET", "/api/v1/status", status_route, kTakesToken},
+    {"GET", "/api/v1/status", status_route, kHasClientData},
     {"GET", "/api/v1/members", [](const Call& call) { call.pages.members(call.send_as(kJson)); }},
-    {"GET", "/api/v1/timeline", timeline, kTakesToken},
+    {"GET", "/api/v1/timeline", timeline, kHasClientData},
     {"GET", "/api/v1/ring", [](const Call& call) { call.respond(json(200, call.pages.ring())); }},
     {"GET", "/api/v1/where", where},
     {"GET", "/api/v1/shares", shares},
     {"GET", "/api/v1/server", server_route},
     {"GET", "/api/v1/history", [](const Call& call) { call.pages.history(call.send_as(kJson)); }},
-    {"GET", "/api/v1/top", top, kTakesToken},
-    {"GET", "/api/v1/drill/observations", observations, kTakesToken},
-    {"GET", "/api/v1/slowlog", slowlog, kTakesToken},
+    {"GET", "/api/v1/top", top, kHasClientData},
+    {"GET", "/api/v1/drill/observations", observations, kHasClientData},
+    {"GET", "/api/v1/slowlog", slowlog, kHasClientData},
     {"GET", "/api/v1/export", agreed_pools},
-    {"GET", "/api/v1/config", for_token_only<&AdminPages::configuration>, kTakesToken},
-    {"GET", "/api/v1/limits", for_token_only<&AdminPages::limits>, kTakesToken},
-    {"GET", "/api/v1/map", for_token_only<&AdminPages::encoded_map>, kTakesToken},
-    {"GET", "/api/v1/workload", workload_route, kTakesToken},
+    {"GET", "/api/v1/config", text_page<&AdminPages::configuration>},
+    {"GET", "/api/v1/limits", text_page<&AdminPages::limits>},
+    {"GET", "/api/v1/map", text_page<&AdminPages::encoded_map>},
+    {"GET", "/api/v1/workload", workload_route},
     {"GET", "/api/v1/drills", list_reports},
-    {"GET", "/api/v1/drills/*", report_as_json, kTakesToken},
-    {"GET", "/drills/*", report_as_page, kTakesToken},
+    {"GET", "/api/v1/drills/*", report_as_json, kHasClientData},
+    {"GET", "/drills/*", report_as_page, kHasClientData},
     {"POST", "/api/v1/drills", keep_report},
     {"POST", "/api/v1/change", change},
     {"POST", "/api/v1/drill", drill_order},
@@ -333,6 +332,8 @@ const Route* find_route(const HttpRequest& request) {
 }
 
 HttpResponse unauthorized(const HttpRequest& request) {
+  if (offers_token(request) && request.headers.at("authorization").starts_with(admin::kSigned))
+    return text(401, "no operator has this token, or the clocks differ by over five minutes\n");
   return text(
       401, request.certificate
                ? "no token, and admin.operators does not accept this certificate\n"
@@ -349,7 +350,7 @@ void handle_post(const Route& route, const admin::Operator& who, const Call& cal
       {{"by", who.name},
        {"path", request.path},
        {"body", request.path == "/api/v1/drills" ? "" : admin::without_logins(request.body)}});
-  if (begun->is_of_drill && who.has_certificate)
+  if (begun->is_of_drill && who.is_named)
     request.body = admin::with_operator(request.body, who.name);
   const auto respond = [record = *begun, &audit_log = call.audit_log,
                         send = call.respond](HttpResponse response) {
@@ -359,6 +360,34 @@ void handle_post(const Route& route, const admin::Operator& who, const Call& cal
   // The route's own parser may have other limits. It refuses an empty body in its own words.
   if (begun->is_unreadable) request.body.clear();
   route.handle({static_cast<const AdminParts&>(call), request, respond});
+}
+
+/// Returns true if a GET wants to be answered as that of an operator. A command with several
+/// addresses asks /livez whether the proxy knows its operator.
+bool asks_as_operator(const Route& route, const HttpRequest& request) {
+  if (!offers_token(request)) return false;
+  const std::string& authorization = request.headers.at("authorization");
+  return route.has_client_data || authorization == admin::kByCertificate ||
+         authorization.starts_with(admin::kSigned);
+}
+
+void handle_if_allowed(const Route& route, Call call) {
+  const HttpRequest& request = call.request;
+  const control::NeededRole needed =
+      control::role_needed_for(route.method, route.path, request.body, call.topology.map());
+  if (!needed.role && !asks_as_operator(route, request)) return route.handle(call);
+  // A browser shows its certificate unasked, so a GET must ask to be an operator's.
+  if (route.method == "GET" && !offers_token(request))
+    return call.respond(text(401, "needs the token: Authorization: Bearer …\n"));
+  const auto who = call.access.authenticate(request, call.port.token(), common::unix_seconds());
+  if (!who) return call.respond(unauthorized(request));
+  if (needed.role && !control::includes_role(who->role, *needed.role)) {
+    return call.respond(
+        text(403, call.access.refuse_role(request, *who, *needed.role, needed.what) + "\n"));
+  }
+  if (route.method == "POST") return handle_post(route, *who, call);
+  call.sees_client_data = control::includes_role(who->role, config::OperatorRole::kRead);
+  route.handle(call);
 }
 
 }  // namespace
@@ -376,20 +405,10 @@ admin::Handler make_admin_api(const AdminParts& parts) {
     const bool is_known = route != std::end(kRoutes);
     if (is_known && route->method == "POST") {
       if (request.method != "POST") return respond(text(405, "POST only\n"));
-      const auto who = parts.access.authenticate(request, parts.port.token());
-      if (!who) return respond(unauthorized(request));
-      return handle_post(*route, *who, {parts, request, std::move(respond)});
-    }
-    if (request.method != "GET" && request.method != "HEAD") {
+    } else if (request.method != "GET" && request.method != "HEAD") {
       return respond(text(405, "GET only\n"));
     }
-    // A command with several addresses asks /livez whether its certificate is an operator's.
-    if (is_known && offers_token(request) &&
-        (route->takes_token || request.headers.at("authorization") == admin::kByCertificate) &&
-        !parts.access.authenticate(request, parts.port.token())) {
-      return respond(unauthorized(request));
-    }
-    if (is_known) return route->handle({parts, request, std::move(respond)});
+    if (is_known) return handle_if_allowed(*route, {parts, request, std::move(respond)});
     if (auto file = admin::page_file(request.path)) return respond(std::move(*file));
     respond(text(404, "nothing here; try / /livez /readyz?verbose /metrics /api/v1/status\n"));
   };

@@ -1,6 +1,7 @@
 // The routes of the admin port. Every POST needs the token (admin/token.h), and is audited
 // (admin/audit.h). A GET shows the names of keys only with the token (admin/client_data.h). An
-// operator's certificate counts as the token (admin/access_control.h). AdminPort serves the routes.
+// operator's certificate or token (admin/access_control.h) counts as the token, as far as its role
+// allows (control/api/operator_roles.h). AdminPort serves the routes.
 //
 //   GET  /                 the page, whose other files are below /page/ (admin/page/files.h)
 //   GET  /drills/N.html    the report of a drill, as a page

@@ -32,6 +32,9 @@ The first one that answers is used.
 .TP
 .BR QUORATE_CACERT ", " QUORATE_CERT ", " QUORATE_KEY
 The defaults of the options \fB\-\-cacert\fR, \fB\-\-cert\fR and \fB\-\-key\fR.
+.TP
+.B QUORATE_TOKEN_FILE
+A file with an operator's token, which is then used in place of the proxy's own token.
 .SH FILES
 .TP
 .I /etc/quorate/quorate.toml

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -226,6 +227,22 @@ void check_admin(const Settings& settings, const Locations& locations, Findings&
       "the admin address has no password: anyone who can connect to it sees the pools");
 }
 
+/// A name or a token that two operators share would have two roles.
+void check_operators(const AdminSettings& admin, const Locations& locations, Findings& findings) {
+  std::set<std::string> names(admin.operators.begin(), admin.operators.end());
+  std::map<std::string, size_t> owners;  // by token
+  for (size_t i = 0; i < admin.operators_with_roles.size(); ++i) {
+    const OperatorSettings& one = admin.operators_with_roles[i];
+    const TableFindings table("admin.operator." + std::to_string(i), locations, findings);
+    if (!table.are_valid({"name", "token"})) continue;
+    if (!names.insert(one.name).second) table.error("name", "name: another operator has this name");
+    for (const std::string& token : tokens_in(one.token)) {
+      if (owners.emplace(token, i).first->second != i)
+        table.error("token", "token: another operator has this token");
+    }
+  }
+}
+
 /// Returns what the pool lacks if a client can use it without a password, or else "".
 std::string advice_on_login(const PoolSettings& pool) {
   const bool is_redis = pool.protocol == Protocol::kRedis;
@@ -281,6 +298,7 @@ void run_cross_checks(const Settings& settings, Scope scope, const Locations& lo
   const bool is_alone =
       scope == Scope::kProxy && !settings.cluster.grouped() && locations.is_valid("cluster.member");
   check_probe_failures(settings, locations, findings);
+  check_operators(settings.admin, locations, findings);
   for (const PoolSettings& pool : settings.pools) {
     const TableFindings table("pool." + pool.name, locations, findings);
     check_rules(settings, scope, pool, table);

@@ -77,6 +77,14 @@ class TlsUses {
           "operators",
           "operators: needs \"tls\", and in that profile clients = \"optional\" or \"required\"");
     }
+    for (size_t i = 0; i < admin.operators_with_roles.size(); ++i) {
+      const TableFindings entry = table_at("admin.operator." + std::to_string(i));
+      if (!asks_nobody || entry.is_set("token")) continue;
+      entry.error(
+          "token",
+          "this operator needs a \"token\", or else \"tls\" in [admin], and in that profile "
+          "clients = \"optional\" or \"required\"");
+    }
     if (!admin.listen || profile == nullptr || profile->loaded.profile == nullptr) return;
     const tls::Profile& loaded = *profile->loaded.profile;
     for (const std::string& host : admin.hosts) {

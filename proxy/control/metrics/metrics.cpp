@@ -431,8 +431,8 @@ std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
       page.sample(fmt::format("reason=\"{}\"", reason), count);
     }
   };
-  family("quorate_admin_refused_total", "Requests with a wrong token, certificate, Host or Origin.",
-         admin);
+  family("quorate_admin_refused_total",
+         "Requests with a wrong token, certificate, role, Host or Origin.", admin);
   family("quorate_peer_refused_total", "Refused connections and requests of peers.", peer);
   return page.take();
 }

@@ -21,7 +21,7 @@ namespace {
 bool is_credential(std::string_view path) {
   constexpr std::array kKeys{"user",          "password",          "users",
                              "sentinel_user", "sentinel_password", "encrypt_keys",
-                             "mac_key",       "operators"};
+                             "mac_key",       "operators",         "token"};
   return path.starts_with("tls.") ||
          std::ranges::count(kKeys, path.substr(path.rfind('.') + 1)) != 0;
 }

@@ -42,7 +42,8 @@ class Member:
     def write_config(self):
         top = {"workers": self.test.workers, **self.test.top}
         text = "".join(f"{key} = {toml(value)}\n" for key, value in top.items())
-        text += f'[admin]\nlisten = "{self.admin}"\n[cluster]\n'
+        text += f'[admin]\nlisten = "{self.admin}"\n'
+        text += "".join(f"{key} = {toml(value)}\n" for key, value in self.test.admin_keys.items()) + "[cluster]\n"
         text += "".join(f"{key} = {toml(value)}\n" for key, value in self.cluster.items() if value is not None)
         for profile, settings in self.tls.items():
             text += f"[tls.{profile}]\n" + "".join(f"{key} = {toml(value)}\n" for key, value in settings.items())
@@ -157,6 +158,7 @@ class ClusterTest(Test):
     workers = 1  # workers per member
     program = QUORATE  # the program that a new member runs
     top = {}  # other keys at the top of each member's file
+    admin_keys = {}  # other keys of [admin]
     # Most tests must tell a failed command from an unknown one, so their pools have
     # close_on_failure = false. Without this, the pools have their default.
     reads_failures = True

@@ -34,6 +34,7 @@ void change(std::vector<Address>& value) { value.push_back({"127.0.0.1", 1, ""})
 void change(std::vector<BackendSettings>& value) {
   value.push_back({.address = {"10.1.1.1", 1, ""}, .name = "new"});
 }
+void change(std::vector<OperatorSettings>& value) { value.push_back({.name = "x"}); }
 void change(std::vector<RuleSettings>& value) { value.push_back({"x", Consistency::kAll}); }
 template <class Enumeration>
 requires std::is_enum_v<Enumeration>

@@ -70,6 +70,7 @@ class Draw {
   void value(const KeyTraits&, std::vector<Address>&) {}
   void value(const KeyTraits&, std::vector<BackendSettings>&) {}
   void value(const KeyTraits&, std::vector<BootstrapMember>&) {}
+  void value(const KeyTraits&, std::vector<OperatorSettings>&) {}
   void value(const KeyTraits&, std::vector<RuleSettings>&) {}
 
   base::Random& random_;

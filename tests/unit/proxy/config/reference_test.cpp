@@ -141,6 +141,7 @@ TEST_CASE("the reference file names every word of an enumeration") {
   check(choices<LogFormat>());
   check(choices<OnEject>());
   check(choices<MemberRole>());
+  check(choices<OperatorRole>());
   check(choices<Consistency>());
   check(choices<Discovery>());
   check(choices<Reads>());

@@ -77,7 +77,8 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   // The counts reveal a key that was dropped by mistake.
   CHECK(keys_of<Settings>().size() == 7);
   CHECK(keys_of<LogSettings>().size() == 3);
-  CHECK(keys_of<AdminSettings>().size() == 4);
+  CHECK(keys_of<AdminSettings>().size() == 5);
+  CHECK(keys_of<OperatorSettings>().size() == 3);
   CHECK(keys_of<ClusterSettings>().size() == 19);
   CHECK(keys_of<PoolSettings>().size() == 86);
   CHECK(keys_of<RuleSettings>().size() == 3);
