@@ -24,6 +24,7 @@ spec:
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: XDG_RUNTIME_DIR, value: /run/quorate-token}  # the application can read the default, /dev/shm
           ports:
             - {name: quorate-admin, containerPort: 9180}
           startupProbe:
@@ -43,6 +44,7 @@ spec:
             capabilities: {drop: [ALL]}
             seccompProfile: {type: RuntimeDefault}
           volumeMounts:
+            - {name: quorate-token, mountPath: /run/quorate-token}
             - {name: quorate, mountPath: /etc/quorate, readOnly: true}
             - {name: quorate-secrets, mountPath: /run/secrets/quorate, readOnly: true}
             - {name: quorate-tls, mountPath: /run/secrets/tls, readOnly: true}
@@ -52,6 +54,7 @@ spec:
           env:
             - {name: REDIS_URL, value: "redis://127.0.0.1:6380"}
       volumes:
+        - {name: quorate-token, emptyDir: {}}
         - name: quorate
           configMap: {name: quorate-sidecar}
         - name: quorate-secrets

@@ -44,6 +44,8 @@ auth:
   # and two names that begin with "sidecar-": `sidecar-user` and `other-sidecar-user`.
   # docs/operating/secrets.md tells how to rotate the servers' passwords.
   existingClusterSecret: ""
+  # A Secret with the key `token`, with which the servers' agents drain their servers. "" = the chart generates one.
+  existingAgentSecret: ""
 
 # The proxies, and the servers of each shard, are spread over zones and nodes. With DoNotSchedule, a pod
 # waits if that is not possible; all nodes then need the label topology.kubernetes.io/zone.
@@ -120,6 +122,8 @@ upgrade:
   # The Job that runs before the pods change. Without it, the keys of servers that leave do not migrate.
   preUpgradeHook: true
   deadlineSeconds: 21600
+  # Only for Argo CD and `helm template`, which cannot see it: pods of servers still run release 0.3.0.
+  hasOldAgents: false
 
 podSecurityContext:
   runAsNonRoot: true

@@ -1,6 +1,6 @@
 // How a pod without a proxy reaches the cluster. It reads the status at the voters' admin ports.
-// For a change it runs an observer of its own, which has the cluster's secret and a local admin
-// token.
+// The Job of an upgrade also runs an observer of its own, which has the cluster's secret and a
+// local admin token.
 #pragma once
 
 #include <iosfwd>

@@ -76,7 +76,7 @@ class Agent {
 
   int run() {
     std::signal(SIGTERM, [](int) { is_pod_stopping = 1; });
-    bool may_be_drained = !options_.observer_file.empty();
+    bool may_be_drained = !operator_token_file().empty();
     while (is_pod_stopping == 0) {
       if (!options_.logins.empty()) renew_logins();
       if (may_be_drained) may_be_drained = !end_drain();
@@ -96,14 +96,18 @@ class Agent {
     return ask_own_server(options_, std::move(passwords), request);
   }
 
+  /// Tries each voter: one may be cut off, lack a new token, or be of a release without roles.
   bool change(const char* what) {
-    const auto observer = start_observer(options_.observer_file, 10s, err_);
-    if (!observer) return false;
-    const ChangeOptions options{.admin = observer->admin,
-                                .request = {.action = what, .name = options_.address},
-                                .wait = false};
-    std::istringstream no_input;
-    return run_change(options, no_input, err_, err_) == kExitOk;
+    std::istringstream list(options_.admin);
+    for (std::string admin; std::getline(list, admin, ',');) {
+      if (!current_status(admin)) continue;
+      const ChangeOptions options{
+          .admin = admin, .request = {.action = what, .name = options_.address}, .wait = false};
+      std::istringstream no_input;
+      if (run_change(options, no_input, err_, err_) == kExitOk) return true;
+    }
+    std::this_thread::sleep_for(1s);
+    return false;
   }
 
   /// Returns true when no drain is left to end. A later drain is an operator's, and stays.
@@ -191,7 +195,7 @@ class Agent {
     const StopStep step = next_stop_step(status, options_.address);
     if (step.action == StopStep::Action::kWait) return step.reason;
     if (step.action == StopStep::Action::kDrain) {
-      if (!change("backend drain")) std::this_thread::sleep_for(1s);
+      change("backend drain");
       return "it is not drained";
     }
     if (stop_index_ == 0) stop_index_ = status.cluster.applied;

@@ -14,7 +14,6 @@ struct ServerOptions {
   std::string address;                ///< of the server in its pool
   std::string redis;                  ///< the server's address inside the pod, without TLS
   std::string memcached;              ///< the same; at most one of the two is set
-  std::string observer_file;          ///< empty if the agent may change nothing
   std::string certificate;            ///< the server's file, or empty
   std::string redis_config;           ///< the same
   std::string logins;                 ///< the folder of server_logins.h, or empty
@@ -23,7 +22,7 @@ struct ServerOptions {
 };
 
 /// Ends an earlier drain of the server, and makes it load renewed certificates, memory limits and
-/// logins.
+/// logins. To drain, it needs $QUORATE_TOKEN_FILE with the role drain.
 /// After SIGTERM, returns kExitOk when the server may stop, or kExitFailed if it gives up.
 int run_agent(const ServerOptions& options, std::ostream& err);
 /// Returns kExitOk if the server is ready; without an address, if all servers are.

@@ -30,10 +30,6 @@ void add_server_pod_commands(CLI::App& group, int& result) {
   agent->add_option("--memcached", options->memcached, "the same for a memcached")
       ->excludes("--redis");
   agent
-      ->add_option("--observer", options->observer_file,
-                   "the configuration of an observer that may drain the server")
-      ->type_name("FILE");
-  agent
       ->add_option("--server-certificate", options->certificate,
                    "make the server load this file again when it changes")
       ->type_name("FILE");

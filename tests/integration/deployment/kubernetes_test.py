@@ -27,6 +27,7 @@ VARIANTS = [
     "consistency=byzantine,tls.enabled=true,tls.certManager.issuerRef.name=company,service.sentinel=true",
     "protocol=memcached,auth.enabled=true,tls.enabled=true,upgrade.allowKeyLoss=true",
     "existingServers.backends[0]={a:6379,b:6379},existingServers.passwordSecret=a,existingServers.caSecret=b",
+    "upgrade.hasOldAgents=true,tls.enabled=true,auth.existingAgentSecret=c",
     f"{SCHEDULING.format('proxies')},{SCHEDULING.format('servers')},imagePullSecrets[0].name=registry,"
     "metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true,metrics.prometheusRule.labels.a=b",
 ]
@@ -62,6 +63,38 @@ class Manifests(ChartTest):
             self.assertEqual("lua-time-limit 2500" in str(self.render(values)), is_lowered, values)
 
     @slow
+    def test_only_proxies_and_jobs_have_the_secret_and_only_agents_that_drain_have_a_token(self):
+        def secrets_in(part):
+            """Yields the keys of Secrets that a part of a manifest names, or the name of a whole Secret."""
+            if isinstance(part, dict) and (source := part.get("secret") or part.get("secretKeyRef")):
+                keys = [one["key"] for one in source.get("items", [source]) if "key" in one]
+                yield from keys or [source["secretName"].removeprefix("shop-quorate-")]
+            elif isinstance(part, (dict, list)):
+                for one in part.values() if isinstance(part, dict) else part:
+                    yield from secrets_in(one)
+
+        def held(values):
+            found = {}
+            for one in self.render(values):
+                pod = one.get("spec", {}).get("template", one).get("spec", {})
+                for container in pod.get("initContainers", []) + pod.get("containers", []):
+                    mounted = {mount["name"] for mount in container.get("volumeMounts", [])}
+                    volumes = [volume for volume in pod.get("volumes", []) if volume["name"] in mounted]
+                    found[container["name"]] = set(secrets_in([container, volumes]))
+            return found
+
+        for values, expected in {
+            "shards=1": {"redis": {"server-password"}, "agent": {"server-password", "token"}, "write": {"password"}},
+            "tls.enabled=true": {"agent": {"server-password", "token", "server-tls"}, "write": {"password", "ca.crt"}},
+            "protocol=memcached": {"memcached": set(), "agent": {"token"}, "servers": set()},
+            "consistency=byzantine": {"redis": {"server-password"}, "agent": {"server-password"}},
+        }.items():
+            found = held(values)
+            self.assertEqual({name: found[name] for name in expected}, expected, values)
+            self.assertEqual({name for name in found if "secret" in found[name]}, {"quorate", "apply"})
+            self.assertFalse(found["apply"] & {"observer-secret", "password", "token"})
+
+    @slow
     def test_the_api_server_and_the_program_accept_each_variant(self):
         api = ControlPlane(self)
         certificate = Authority(self.folder).issue(
@@ -73,7 +106,7 @@ class Manifests(ChartTest):
             "ca.crt": certificate.ca,
             "server-ca.crt": certificate.ca,
         }
-        for name in "secret", "observer-secret", "server-password", "password", "mac-key":
+        for name in "secret", "observer-secret", "server-password", "password", "mac-key", "agent-token":
             files[name] = self.write(name, base64.b64encode(os.urandom(32)).decode())
         for name in "sidecar-user", "sidecar-password":
             files[name] = self.write(name, name)
@@ -121,6 +154,11 @@ class LifeCycle(ChartTest):
         self.assertNotEqual(
             self.quorate("pool", "set", "--consistency", "async", "--yes", pod=sidecars[0]).returncode, 0
         )
+
+        agent = self.nodes.pods["quorate-shard-0-0"].containers[-1]
+        done = agent.exec("quorate", "backend", "eject", agent.env["QUORATE_SERVER"], "--yes")
+        self.assertIn("agent has the role drain", done.stderr)
+        self.api.patch("secrets/quorate-agent", {"stringData": {"token": os.urandom(16).hex()}})  # for the drains below
 
         self.nodes.renews_files = False  # a kubelet takes up to a minute
         self.upgrade("shards=3")

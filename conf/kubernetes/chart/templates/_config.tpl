@@ -1,4 +1,4 @@
-{{/* The configuration files. A ROLE is "proxy", "sidecar", "job" or "agent"; the last three are observers. */}}
+{{/* The configuration files. A ROLE is "proxy", "sidecar" or "job"; the last two are observers. */}}
 
 {{/* Prints a value as TOML, on one line. */}}
 {{- define "quorate.toml" -}}
@@ -30,6 +30,9 @@ level = "{{ $serves | ternary .Values.proxies.logLevel "warn" }}"
 
 [admin]
 listen = "{{ $serves | ternary "0.0.0.0" "127.0.0.1" }}:9180"
+{{- if and (eq $role "proxy") (include "quorate.agentSecret" .) }}
+operator = [{ name = "agent", role = "drain", token = "${file:/run/secrets/quorate/agent-token}" }]
+{{- end }}
 
 [cluster]
 name = "{{ $name }}"
@@ -39,6 +42,9 @@ election_timeout = "{{ .Values.proxies.electionTimeout }}"
 member = "${env:POD}"
 listen = "0.0.0.0:7400"
 data_dir = "/var/lib/quorate/member"
+{{- if include "quorate.hasOldAgents" . }}
+max_cluster_version = 3
+{{- end }}
 bootstrap = [
 {{- range $index, $address := $voters }}
   "{{ $name }}-{{ $index }}={{ $address }}",
@@ -124,7 +130,7 @@ ca = "/run/secrets/quorate/server-ca.crt"
 {{- if and (include "quorate.hasPassword" .) (eq $role "proxy") }}
 {{- $_ = set $pool ($isRedis | ternary "password" "users") (print ($isRedis | ternary "" "user default on >") "${file:/run/secrets/quorate/password}") }}
 {{- end }}
-{{- if ne $role "agent" }}{{ $pool = mergeOverwrite $pool .Values.pool }}{{ end }}
+{{- $pool = mergeOverwrite $pool .Values.pool }}
 {{- /* The Job is an observer, so it could not apply these keys to the voters. */}}
 {{- if eq $role "proxy" }}{{ $pool = omit $pool "probe_interval" "probe_timeout" "probe_failures" "eject_after" }}{{ end }}
 

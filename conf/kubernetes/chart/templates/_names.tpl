@@ -48,6 +48,13 @@
 server-password other-server-password sidecar-user sidecar-password other-sidecar-user other-sidecar-password
 {{- end }}
 
+{{/* The Secret with the agents' token. Prints "" if no agent drains its server. */}}
+{{- define "quorate.agentSecret" -}}
+{{- if not (or .Values.existingServers.backends (include "quorate.isQuorum" .)) -}}
+{{ .Values.auth.existingAgentSecret | default (printf "%s-agent" (include "quorate.name" .)) }}
+{{- end }}
+{{- end }}
+
 {{/* The StatefulSets of the servers, as a YAML list of {name, size}. */}}
 {{- define "quorate.serverSets" -}}
 {{- if .Values.existingServers.backends }}

@@ -97,7 +97,9 @@ spec:
           name: {{ include "quorate.clusterSecret" . }}
           items:
             - {key: secret, path: secret}
+            {{- if $isProxy }}
             - {key: observer-secret, path: observer-secret}
+            {{- end }}
             - {key: mac-key, path: mac-key}
             {{- if not .Values.existingServers.passwordSecret }}
             - {key: server-password, path: server-password}
@@ -107,6 +109,9 @@ spec:
       {{- end }}
       {{- with .Values.existingServers.passwordSecret }}
       - secret: {name: {{ . }}, items: [{key: password, path: server-password}]}
+      {{- end }}
+      {{- if and $isProxy (include "quorate.agentSecret" .) }}
+      - secret: {name: {{ include "quorate.agentSecret" . }}, items: [{key: token, path: agent-token}]}
       {{- end }}
       {{- with .Values.existingServers.caSecret }}
       - secret: {name: {{ . }}, items: [{key: ca.crt, path: server-ca.crt}]}

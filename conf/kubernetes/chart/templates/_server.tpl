@@ -31,8 +31,8 @@ tls-ca-cert-file /run/secrets/tls/ca.crt
 {{- $name := include "quorate.name" . }}
 {{- $servers := .Values.servers }}
 {{- $isRedis := eq .Values.protocol "redis" }}
-{{- /* The servers of a quorum pool are not drained, so their pods need no right to change the cluster. */}}
-{{- $drains := not (include "quorate.isQuorum" .) }}
+{{- /* The servers of a quorum pool are not drained, so their pods get no token. */}}
+{{- $drains := include "quorate.agentSecret" . }}
 {{- $secret := include "quorate.clusterSecret" . }}
 {{- $logins := include "quorate.loginKeys" . | splitList " " }}
 {{- $rules := include "quorate.sidecarRules" . -}}
@@ -86,7 +86,9 @@ spec:
         timeoutSeconds: 10
         failureThreshold: 12
       volumeMounts:
+        {{- if $isRedis }}
         - {name: config, mountPath: /etc/quorate, readOnly: true}
+        {{- end }}
         - {name: socket, mountPath: /run/server}
         - {name: data, mountPath: /data}
         {{- if .Values.tls.enabled }}
@@ -100,9 +102,6 @@ spec:
         - agent
         - $(QUORATE_SERVER)
         - --timeout-seconds={{ sub $servers.terminationGracePeriodSeconds 30 }}
-        {{- if $drains }}
-        - --observer=/etc/quorate/agent.toml
-        {{- end }}
         {{- if .Values.tls.enabled }}
         - --server-certificate=/run/secrets/tls/tls.crt
         {{- end }}
@@ -119,7 +118,9 @@ spec:
       env:
         - name: POD
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
-        - {name: XDG_RUNTIME_DIR, value: /run/agent}  # for the admin token; the server can read /dev/shm
+        {{- if $drains }}
+        - {name: QUORATE_TOKEN_FILE, value: /run/secrets/quorate/agent-token}
+        {{- end }}
         - name: QUORATE_SERVER
           value: {{ include "quorate.serverAddress" (list . "$(POD)") }}
         - name: QUORATE_ADMIN
@@ -134,19 +135,20 @@ spec:
         {{- if $isRedis }}
         - {name: logins, mountPath: /run/secrets/logins, readOnly: true}
         {{- end }}
-        - {name: agent, mountPath: /run/agent}
         - {name: socket, mountPath: /run/server}
-        {{- if $drains }}
+        {{- if and $drains $isRedis }}
         - {name: config, mountPath: /etc/quorate, readOnly: true}
-        - {name: secrets, mountPath: /run/secrets/quorate, readOnly: true}
+        {{- end }}
+        {{- if $drains }}
+        - {name: token, mountPath: /run/secrets/quorate, readOnly: true}
         {{- end }}
         {{- if .Values.tls.enabled }}
         - {name: tls, mountPath: /run/secrets/tls, readOnly: true}
         {{- end }}
   volumes:
+    {{- if $isRedis }}
     - name: config
       configMap: {name: {{ $name }}-servers}
-    {{- if $isRedis }}
     - name: logins
       secret:
         secretName: {{ $secret }}
@@ -157,16 +159,15 @@ spec:
           {{- end }}
     {{- end }}
     - {name: socket, emptyDir: {}}
-    - {name: agent, emptyDir: {}}
     {{- if not (and $isRedis $servers.persistence.enabled) }}
     - {name: data, emptyDir: {}}
     {{- end }}
     {{- if $drains }}
-    - name: secrets
+    - name: token
       secret:
-        secretName: {{ include "quorate.clusterSecret" . }}
+        secretName: {{ include "quorate.agentSecret" . }}
         defaultMode: 288  # 0440
-        items: [{key: secret, path: secret}, {key: server-password, path: server-password}]
+        items: [{key: token, path: agent-token}]
     {{- end }}
     {{- if .Values.tls.enabled }}
     - name: tls

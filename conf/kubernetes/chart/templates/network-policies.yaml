@@ -1,6 +1,10 @@
 {{- if .Values.networkPolicy.enabled }}
 {{- $own := dict "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/name" "quorate" "app.kubernetes.io/instance" .Release.Name)) }}
-{{- $members := list $own (dict "podSelector" (dict "matchLabels" (dict "quorate/sidecar-of" (include "quorate.name" .)))) -}}
+{{- $sidecars := dict "podSelector" (dict "matchLabels" (dict "quorate/sidecar-of" (include "quorate.name" .))) }}
+{{- $members := list $sidecars }}
+{{- range list "proxy" "apply" (include "quorate.hasOldAgents" . | empty | ternary "" "server") | compact }}
+{{- $members = append $members (dict "podSelector" (dict "matchLabels" (include "quorate.selector" (list $ .) | fromYaml))) }}
+{{- end -}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 {{ include "quorate.metadata" (list . "" "proxy") }}
@@ -32,6 +36,6 @@ spec:
   ingress:
     - ports: [{port: {{ include "quorate.port" . }}}]
       from:
-        {{- toYaml $members | nindent 8 }}
+        {{- list $own $sidecars | toYaml | nindent 8 }}
 {{- end }}
 {{- end }}

@@ -6,6 +6,9 @@
 {{- if not .Values.auth.existingClusterSecret }}
 {{- $_ := set $secrets "-cluster" (concat (list "secret" "observer-secret" "mac-key") (include "quorate.loginKeys" . | splitList " ")) }}
 {{- end }}
+{{- if and (include "quorate.agentSecret" .) (not .Values.auth.existingAgentSecret) }}
+{{- $_ := set $secrets "-agent" (list "token") }}
+{{- end }}
 {{- range $suffix, $keys := $secrets }}
 {{- $stored := (lookup "v1" "Secret" $.Release.Namespace (print (include "quorate.name" $) $suffix)).data | default dict }}
 ---

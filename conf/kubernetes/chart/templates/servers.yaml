@@ -14,9 +14,9 @@ data:
     {{- end }}
     {{- include "quorate.redisConfig" . | nindent 4 }}
   {{- end }}
-  {{- if not (include "quorate.isQuorum" .) }}
+  {{- if include "quorate.hasOldAgents" . }}
   agent.toml: |
-    {{- include "quorate.config" (list . "agent") | nindent 4 }}
+    {{- include "quorate.oldAgentConfig" . | nindent 4 }}
   {{- end }}
 ---
 # A server is ready only after the proxies have reached it by this name.

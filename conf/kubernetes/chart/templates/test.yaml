@@ -1,4 +1,5 @@
-{{- $name := include "quorate.name" . -}}
+{{- $name := include "quorate.name" . }}
+{{- $needsKey := eq .Values.tls.clients "required" -}}
 apiVersion: v1
 kind: Pod
 {{ include "quorate.metadata" (list . "-test" "test") }}
@@ -12,7 +13,7 @@ spec:
     - name: write
       {{- include "quorate.container" (list . .Values.servers.redisImage .Values.agent.resources) | nindent 6 }}
       command: [redis-cli, -e, -h, {{ $name }}.{{ include "quorate.domain" . }}, -p, {{ include "quorate.servicePort" . | quote }}
-        {{- if .Values.tls.enabled }}, --tls, --cacert, /tls/ca.crt, --cert, /tls/tls.crt, --key, /tls/tls.key{{ end }}]
+        {{- if .Values.tls.enabled }}, --tls, --cacert, /tls/ca.crt{{ if $needsKey }}, --cert, /tls/tls.crt, --key, /tls/tls.key{{ end }}{{ end }}]
       args: [SET, "quorate:helm-test", "1", PX, "100"]
       {{- if include "quorate.hasPassword" . }}
       env:
@@ -24,7 +25,7 @@ spec:
         - {name: tls, mountPath: /tls, readOnly: true}
   volumes:
     - name: tls
-      secret: {secretName: {{ $name }}-sidecar-tls, defaultMode: 288}
+      secret: {secretName: {{ $name }}-sidecar-tls, defaultMode: 288{{ if not $needsKey }}, items: [{key: ca.crt, path: ca.crt}]{{ end }}}
       {{- end }}
   {{- end }}
   containers:
