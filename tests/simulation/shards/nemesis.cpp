@@ -162,7 +162,7 @@ void World::drain(const Server& server, Instant until, bool replaces) {
   if (backend == nullptr) return;
   const cluster::BackendSerial serial = backend->serial;
   const bool is_primary = &server == &site_.primary();
-  if (!site_.commit(cluster::DrainBackend{serial})) return;
+  if (!site_.commit(cluster::DrainBackend{serial, /*force=*/true})) return;
   if (mix_.is_one_at_a_time && is_primary) {
     scheduler_.run_for(500ms);
     if (&server == &site_.primary()) scheduler_.violate("a drain has not changed the primary");
@@ -268,7 +268,7 @@ void World::outlive_replicas() {
 void World::kill_failover_target() {
   Server& primary = site_.primary();
   const cluster::BackendSerial serial = site_.backend_of(primary)->serial;
-  if (!site_.commit(cluster::DrainBackend{serial})) return;
+  if (!site_.commit(cluster::DrainBackend{serial, /*force=*/true})) return;
   for (Duration waited{}; waited < 1s && !primary.is_replica(); waited += 100us)
     scheduler_.run_for(100us);
   if (primary.poll().is_switching_over &&
