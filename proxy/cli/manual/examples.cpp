@@ -181,7 +181,7 @@ constexpr Example kExamples[] = {
      "Use as a container's readiness probe."},
     {"quorate health --live",
      "Use as a container's liveness probe."},
-    {"quorate kubernetes agent redis-0.redis:6379 --admin quorate-0:9180 --observer agent.toml",
+    {"quorate kubernetes agent redis-0.redis:6379 --admin quorate-0:9180",
      "Move the primary role away before this server's pod stops."},
     {"quorate kubernetes ready redis-0.redis:6379 --admin quorate-0:9180",
      "Use as the readiness probe of a server's pod."},

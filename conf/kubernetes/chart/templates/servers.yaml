@@ -1,7 +1,8 @@
 {{- if not .Values.existingServers.backends }}
 {{- $name := include "quorate.name" . }}
 {{- $isRedis := eq .Values.protocol "redis" }}
-{{- $hasVolumes := and $isRedis .Values.servers.persistence.enabled -}}
+{{- $hasVolumes := and $isRedis .Values.servers.persistence.enabled }}
+{{- if or $isRedis (include "quorate.hasOldAgents" .) }}
 apiVersion: v1
 kind: ConfigMap
 {{ include "quorate.metadata" (list . "-servers" "server") }}
@@ -18,6 +19,7 @@ data:
   agent.toml: |
     {{- include "quorate.oldAgentConfig" . | nindent 4 }}
   {{- end }}
+{{- end }}
 ---
 # A server is ready only after the proxies have reached it by this name.
 apiVersion: v1
