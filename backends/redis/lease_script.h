@@ -1,6 +1,7 @@
 // The script that runs a command on keys with leases (scripts/lease.lua), and its records. Pure.
 //
-// Each call is an EVAL. So a server needs no preparation, and no -NOSCRIPT can make a DEL fail.
+// A command is an EVAL. So a server needs no preparation, and no -NOSCRIPT can make a DEL fail.
+// Only the miss of a GET is an EVALSHA, because LeaseWaits can send it again.
 #pragma once
 
 #include <cstdint>
@@ -42,12 +43,18 @@ inline std::string_view placing_key(std::string_view name) {
   return name.starts_with(kLeaseRecordPrefix) ? name.substr(kLeaseRecordPrefix.size()) : name;
 }
 
+enum class LeaseCall : uint8_t {
+  kCommand,     ///< EVAL of lease.lua
+  kMiss,        ///< EVALSHA of first_miss.lua and lease.lua; only for `miss`, `get` and `count`
+  kMissByText,  ///< EVAL of the same, after which the server knows the SHA1
+};
+
 /// Appends the call that runs `command`: a command that the script knows, with its name.
 /// REQUIRES: the key has leases, unless the command is MGET, MSET, DEL or UNLINK.
 /// The records have bounds from cluster version 4 on: an older script knows no uncounted miss.
 void append_lease_call(std::string& out, const cluster::KeyPolicies& policies,
                        const link::PoolLimits& limits, cluster::ClusterVersion version,
-                       std::span<const std::string_view> command);
+                       std::span<const std::string_view> command, LeaseCall call);
 
 /// Returns the command inside a request of append_lease_call(), or nullopt for any other request.
 std::optional<std::span<const std::string_view>> command_in_lease_call(

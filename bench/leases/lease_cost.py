@@ -1,8 +1,9 @@
 """The CPU time of a server and of a proxy for each command of cache-aside, with and without leases."""
+import os
 from collections import defaultdict
 
 from caching.cache_aside import LEASES, PLAIN
-from harness import Test
+from harness import QUORATE, Quorate, Test
 from harness.resp import Resp
 from setting import cpu_ns
 
@@ -43,3 +44,39 @@ def measure(rounds, keys):
     finally:
         stage.doCleanups()
     return {"rounds": rounds, "keys": keys, "pipeline": PIPELINE, "cpu": cpu}
+
+
+def start(stage, program, server):
+    name = f"proxy-{len(stage.proxies)}"
+    pool = {"backends": [server.address], "lease_prefixes": ["u:"]}
+    config = stage.config({"p": pool}, name + ".toml", {"workers": 1})
+    proxy = Quorate(config, stage.path(name + ".ready"), stage.path(name + ".log"), stage.env, program)
+    stage.proxies.append(proxy)
+    proxy.wait_for_start()
+    proxy.wait_until_ready()
+    return proxy
+
+
+def misses(rounds, keys):
+    """`cpu` is {other keys in the database: {program: the server's time for a miss in each round}}. The programs
+    take turns at one server. From 8,192 keys on, the script also keeps the sum of the records."""
+    programs = {"now": QUORATE, "reference": os.environ.get("QUORATE_REFERENCE")}
+    stage, cpu = Test(), defaultdict(lambda: defaultdict(list))
+    stage.setUp()
+    try:
+        server = stage.redis("--enable-debug-command", "yes")
+        proxies = {when: start(stage, program, server) for when, program in programs.items() if program}
+        names = [f"u:{number}" for number in range(keys)]
+        for others in (0, 100_000):
+            with Resp(server.address) as direct:
+                direct.ask("DEBUG", "POPULATE", others)
+            for _ in range(rounds):
+                for when, proxy in proxies.items():
+                    with Resp(proxy.address()) as client:
+                        miss, *later = STEPS.values()
+                        cpu[others][when] += microseconds(client, [server.child], names, *miss)
+                        for exchange in later:
+                            microseconds(client, [], names, *exchange)
+    finally:
+        stage.doCleanups()
+    return {"rounds": rounds, "cpu": cpu}

@@ -104,9 +104,28 @@ def cost(values):
     ]
 
 
+def misses(values):
+    def row(others, programs):
+        now, *reference = map(statistics.median, programs.values())
+        compared = f"{reference[0]:.1f} | {now / reference[0]:.2f}" if reference else " | "
+        return f"| {int(others):,} | {now:.1f} | {compared} |"
+
+    return [
+        "## A miss at the server",
+        "",
+        f"The server's microseconds for a GET that misses, with its script: the median of {values['rounds']} rounds of the load above. "
+        "The reference is the program that QUORATE_REFERENCE named. Both programs take turns at one server.",
+        "",
+        "| other keys in the database | this program | the reference | ratio |",
+        "|--:|--:|--:|--:|",
+        *(row(*one) for one in values["cpu"].items()),
+        "",
+    ]
+
+
 def write(results, kept):
     loads, lines = [], []
-    for part in (application, hot, cost):
+    for part in (application, hot, cost, misses):
         if os.path.exists(path := os.path.join(kept, part.__name__ + ".json")):
             with open(path, encoding="utf-8") as file:
                 saved = json.load(file)

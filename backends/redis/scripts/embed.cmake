@@ -41,12 +41,19 @@ function(embed_acceptor_scripts output)
   file(CONFIGURE OUTPUT ${output} CONTENT "${result}" @ONLY)
 endfunction()
 
-# Makes one line of the script `name`, without comments, for a source file to include.
+# Makes one line of the script `name`, without comments, for a source file to include. Further
+# arguments name scripts that follow in that line. The file `output`.sha1 gets its SHA1.
 function(embed_script name output)
-  set(source ${CMAKE_SOURCE_DIR}/backends/redis/scripts/${name}.lua)
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
-  file(READ ${source} text)
+  set(text "")
+  foreach(part ${name} ${ARGN})
+    set(source ${CMAKE_SOURCE_DIR}/backends/redis/scripts/${part}.lua)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
+    file(READ ${source} piece)
+    string(APPEND text "${piece}")
+  endforeach()
   string(REGEX REPLACE "(^|\n) *--[^\n]*" "" text "${text}")
   string(REGEX REPLACE "\n[ \n]*" " " text "${text}")
+  string(SHA1 hash "${text}")
   file(CONFIGURE OUTPUT ${output} CONTENT "R\"lua(@text@)lua\"\n" @ONLY)
+  file(CONFIGURE OUTPUT ${output}.sha1 CONTENT "\"@hash@\"\n" @ONLY)
 endfunction()

@@ -19,6 +19,7 @@
 --   drop   fills are dropped until then  doubt  fills get a short TTL until then
 --   short  the value must expire then    TOKEN  the lock of one writer expires
 --   paid   the sum counts the record until then, with `size` bytes; 0 if it does not
+-- A missing field is 0, but a missing `size` is that of a record without locks.
 --
 -- The sum of a prefix is a hash, too:
 --   sizes  pairs of a time and the bytes of the records that are counted until then
@@ -39,7 +40,8 @@ local function open(i)
   key = KEYS[i]
   if ARGV[3]:byte(i) == 0 then return false end
   record, locks, locked = '~q:lease:' .. key, 0, 0
-  r = {count = 0, busy = 0, ends = 0, wait = 0, drop = 0, doubt = 0, short = 0, paid = 0, size = 0}
+  r = {count = 0, busy = 0, ends = 0, wait = 0, drop = 0, doubt = 0, short = 0, paid = 0,
+    size = #key + 256}
   local length = ARGV[3]:byte(#KEYS + i)
   sum = length and '~q:lease:' .. key:sub(1, length) .. '~q:sum'
   if sum and (#key > 1024 or key:sub(-6) == '~q:sum') then record, sum = nil end

@@ -116,8 +116,9 @@ std::optional<std::string> with_caller(std::string_view body, const ScriptCall& 
 
 std::optional<Arguments> command_in_own_script(Arguments arguments) {
   constexpr size_t kBeforeArgv = 3;
-  if (arguments.size() <= kBeforeArgv || arguments[0] != "EVAL") return std::nullopt;
-  if (arguments[2] == "0" && is_hiding_script(arguments[1])) return arguments.subspan(kBeforeArgv);
+  if (arguments.size() <= kBeforeArgv) return std::nullopt;
+  if (arguments[0] == "EVAL" && arguments[2] == "0" && is_hiding_script(arguments[1]))
+    return arguments.subspan(kBeforeArgv);
   return command_in_lease_call(arguments);
 }
 

@@ -62,9 +62,9 @@ std::optional<std::string> ScriptKeyFilter::add_guards(Session& session, cluster
 
 bool ScriptKeyFilter::may_lack_guard(const PoolPlan& pool, const Command& command) const {
   if (!has_trait(command.spec.id, wire::CommandTrait::kRunsScript)) return false;
+  if (is_own_script(command.arguments)) return false;
   const std::string_view word = command.arguments[1];
-  if (!is_evalsha(command.spec.id))
-    return !is_own_script(command.arguments) && !has_guard_for(pool.placement.spec(), word);
+  if (!is_evalsha(command.spec.id)) return !has_guard_for(pool.placement.spec(), word);
   const auto text = relay_.facts.scripts.find(command.session.listener_pool, base::lower(word));
   return text == nullptr || !has_guard_for(pool.placement.spec(), *text);
 }

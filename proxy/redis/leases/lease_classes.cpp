@@ -97,7 +97,8 @@ bool needs_lease_call(const PoolPlan& pool, wire::RedisCommand id,
 
 void append_lease_call(std::string& out, const Core& relay, const PoolPlan& pool,
                        std::span<const std::string_view> command) {
-  append_lease_call(out, pool.policies, pool.limits, relay.pools.plan().cluster_version, command);
+  append_lease_call(out, pool.policies, pool.limits, relay.pools.plan().cluster_version, command,
+                    LeaseCall::kCommand);
 }
 
 std::optional<std::string_view> refusal_of_size(wire::RedisCommand id, size_t words) {

@@ -35,7 +35,8 @@ bool LeaseWaits::take_reply(Session& session, link::Link& link, std::string_view
   if (!backlogs_.empty()) relay_.receivers.call_after_event(*this);
   const bool is_nil = reply == "$-1\r\n" || reply == "_\r\n";
   const bool is_refusal = refuses_lease_call(reply);
-  if (!is_nil && !is_refusal && !reply.starts_with(':')) return false;
+  const bool lacks_script = reply.starts_with("-NOSCRIPT ");
+  if (!is_nil && !is_refusal && !lacks_script && !reply.starts_with(':')) return false;
 
   const link::Pending pending = link.pendings().front();
   std::string request;
@@ -49,7 +50,12 @@ bool LeaseWaits::take_reply(Session& session, link::Link& link, std::string_view
   if (call ? is_nil : !is_nil) return false;
 
   link::Backend& backend = relay_.backends.of(link);
-  if (is_refusal) {  // this is no fault of the client, and the status must show it
+  const bool is_by_sha = call && framed.arguments[0] == "EVALSHA";
+  const bool refuses_evalsha =
+      is_by_sha && is_refusal && base::lower(reply).find("evalsha") != std::string::npos;
+  if (refuses_evalsha) refuses_evalsha_.insert(backend.number());
+  if (is_refusal &&
+      !refuses_evalsha) {  // this is no fault of the client, and the status must show it
     relay_.output.answer(
         session, pending.slot,
         "-MISCONF backend " + backend.label() +
@@ -71,8 +77,17 @@ bool LeaseWaits::take_reply(Session& session, link::Link& link, std::string_view
     return true;
   }
   // The deadline travels with the request, so a request that is lost leaves nothing here.
-  reader.deadline =
-      base::Instant(base::Duration(base::parse_integer<int64_t>(call->back()).value_or(0)));
+  if (call->front() == "miss") {
+    reader.deadline =
+        base::Instant(base::Duration(base::parse_integer<int64_t>(call->back()).value_or(0)));
+  } else {
+    reader.deadline = relay_.turn.now();
+  }
+  if (is_by_sha && (lacks_script || refuses_evalsha)) {
+    reader.needs_text = true;
+    ask(name, reader);
+    return true;
+  }
   const auto left = base::parse_integer<uint32_t>(reply.substr(1, reply.size() - 3));
   if (call->front() != "miss" || !left) return false;  // a server that is not Redis
   wait(name, reader, std::chrono::milliseconds(*left));
@@ -157,7 +172,10 @@ bool LeaseWaits::try_to_send(const Name& name, const Reader& reader, bool is_due
   const std::string_view without_wait = session->has_write_after(reader.slot) ? "count" : "get";
   const std::string deadline = std::to_string(reader.deadline.time_since_epoch().count());
   const std::array<std::string_view, 3> words{waits ? "miss" : without_wait, name.key, deadline};
-  append_lease_call(request_, relay_, *pool.plan, std::span(words).first(waits ? 3 : 2));
+  const bool needs_text = reader.needs_text || refuses_evalsha_.contains(backend.number());
+  append_lease_call(request_, pool.plan->policies, pool.plan->limits,
+                    relay_.pools.plan().cluster_version, std::span(words).first(waits ? 3 : 2),
+                    needs_text ? LeaseCall::kMissByText : LeaseCall::kMiss);
   if (session->has_lent || session->bulky > 0) session->keeps_order = true;
   relay_.requests.select_database(*link, name.database);
   relay_.requests.append(*link, request_);
@@ -252,6 +270,7 @@ void LeaseWaits::on_time() {
 }
 
 void LeaseWaits::on_plan() {
+  refuses_evalsha_.clear();
   relay_.pools.for_each([](PoolRuntime& pool) {
     std::erase_if(pool.counters.lease_fills, [&](const auto& entry) {
       return std::ranges::count(pool.plan->policies.lease_prefixes, entry.first) == 0;

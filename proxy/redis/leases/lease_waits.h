@@ -8,12 +8,13 @@
 // The readers of one key share one poll of its record. Later commands of their sessions go on. If
 // one of these writes, the reader gets a lease at once, because it must not see that write.
 //
-// The script is far larger than a GET. So after a burst of misses, and during a failover, the
-// readers wait in a backlog until their link has room.
+// The script is sent by its SHA1, and again as text if the server does not know that. After a burst
+// of misses, and during a failover, the readers wait in a backlog until their link has room.
 #pragma once
 
 #include <deque>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -59,6 +60,7 @@ class LeaseWaits final : public Receiver {
     uint32_t slot;
     link::Flavor flavor;
     base::Instant deadline;
+    bool needs_text = false;  ///< the server has not run its EVALSHA
   };
   /// A key for whose fill readers wait.
   struct Awaited {
@@ -93,6 +95,7 @@ class LeaseWaits final : public Receiver {
   base::Slab<Awaited> awaited_;
   std::map<Name, base::SlabId> ids_;
   std::map<cluster::BackendId, Backlog> backlogs_;
+  std::set<cluster::BackendId> refuses_evalsha_;  // until the next plan
   std::vector<size_t> misses_;  // hashes of client and key; empty before the first miss
   size_t bytes_ = 0;
   base::Instant next_poll_ = base::kNever;

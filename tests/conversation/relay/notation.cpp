@@ -306,7 +306,8 @@ std::vector<std::string> show_requests(Flavor flavor, std::string_view bytes) {
       break;
     }
     const auto leased = redis::command_in_lease_call(request.arguments);
-    std::string line = leased ? "(lease script)" : "";
+    const bool is_by_sha = request.arguments[0] == "EVALSHA";
+    std::string line = !leased ? "" : is_by_sha ? "(lease sha)" : "(lease script)";
     for (const std::string_view word : leased.value_or(request.arguments)) {
       if (!line.empty()) line.push_back(' ');
       line.append(show_word(word));

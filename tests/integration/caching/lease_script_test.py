@@ -18,7 +18,11 @@ import harness
 from harness import newer_redis, slow, valkey
 from harness.resp import Error, Resp
 
-SCRIPT = (Path(harness.SOURCE) / "backends/redis/scripts/lease.lua").read_text()
+FIRST_MISS, RULES = (
+    (Path(harness.SOURCE) / f"backends/redis/scripts/{name}.lua").read_text() for name in ("first_miss", "lease")
+)
+# A proxy sends first_miss.lua only with the miss of a GET.
+SCRIPT = f"if ARGV[4] == 'miss' or ARGV[4] == 'get' or ARGV[4] == 'count' then\n{FIRST_MISS}end\n{RULES}"
 WORLDS = int(os.environ.get("QUORATE_WORLDS", 12))
 FIRST_SEED = int(os.environ.get("QUORATE_SEED", 0))
 TIMEOUT, WAIT, POLL = 2000, 100, 2  # ms
@@ -26,8 +30,12 @@ START = 4_000_000_000_123  # The server's own clock never reaches the virtual on
 PREFIX_NUMBERS = {"a": 1, "b": 2, "plain": 0}
 STORED, DROPPED, SHORT, UNLEASED = range(4)
 
-# The bound of the sum, and one that has room for one record. A lock finds room in both.
-ROOM, TIGHT_ROOM = "mib * 2 ^ 20", "mib ^ 3 - 1"
+
+def with_tight_room(script):
+    """Returns the script with a sum that has room for one record. A lock still finds room."""
+    assert script.count("mib * 2 ^ 20") == 1
+    return script.replace("mib * 2 ^ 20", "mib ^ 3 - 1").replace("8 * 2 ^ 20", "8 ^ 3 - 1")
+
 
 # Runs the script at the time of the last argument, and returns its reply and the state of all keys.
 # DBSIZE is large, so that the sum counts each record.
@@ -379,6 +387,26 @@ class World:
         return self.counts
 
 
+class TracedWorld(World):
+    """Notes each reply, and the records and the sum after it."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.trace = []
+
+    def call(self, keys, *command):
+        reply = super().call(keys, *command)
+        names = [f"~q:lease:{key}" for key in ("a", "b", "~q:sum")]
+        hashes = self.server.ask_all([("HGETALL", name) for name in names])
+        *records, total = (dict(zip(words[::2], words[1::2])) for words in hashes)
+        # A missing field has one of these values.
+        records = [{name: value for name, value in one.items() if value not in (b"0", b"257")} for one in records]
+        sizes = total.pop(b"sizes", b"").split()
+        ends = self.server.ask_all([("PEXPIRETIME", name) for name in names])
+        self.trace.append((command, reply, records, total, set(zip(sizes[::2], sizes[1::2])), ends))
+        return reply
+
+
 QUICK = Mix(WAIT)
 QUICK_OR_LOST = Mix(WAIT, lost_fills=0.2)
 SLOW = Mix(TIMEOUT)
@@ -456,8 +484,7 @@ class LeaseScript(harness.Test):
     def simulate(self, server, *mixes, script=SCRIPT, seeds=range(FIRST_SEED, FIRST_SEED + WORLDS)):
         """Returns the sum of the worlds' counts."""
         if mixes[0].is_tight:
-            self.assertEqual(script.count(ROOM), 1)
-            script = script.replace(ROOM, TIGHT_ROOM)
+            script = with_tight_room(script)
         sha = server.ask("SCRIPT", "LOAD", WITH_VIRTUAL_CLOCK % script)
         self.assertNotIsInstance(sha, Error)
         worlds = (World(server, sha, mix, seed) for mix in mixes for seed in seeds)
@@ -465,9 +492,7 @@ class LeaseScript(harness.Test):
 
     def tight_world(self):
         server = self.connect()
-        return World(
-            server, server.ask("SCRIPT", "LOAD", WITH_VIRTUAL_CLOCK % SCRIPT.replace(ROOM, TIGHT_ROOM)), TIGHT, 0
-        )
+        return World(server, server.ask("SCRIPT", "LOAD", WITH_VIRTUAL_CLOCK % with_tight_room(SCRIPT)), TIGHT, 0)
 
     def test_with_fills_below_lease_wait_no_get_returns_the_old_value(self):
         self.assertGreater(self.simulate(self.connect(), QUICK, QUICK_OR_LOST)[DROPPED], 0)
@@ -494,6 +519,26 @@ class LeaseScript(harness.Test):
     def test_without_room_for_their_records_the_keys_keep_the_promise_and_are_still_cached(self):
         counts = self.simulate(self.connect(), TIGHT, SLOW_AND_TIGHT, TIGHT_WITH_LOCKS)
         self.assertGreater(min(counts["uncounted"], counts[STORED]), 0)
+
+    def test_the_short_way_of_a_first_miss_changes_nothing(self):
+        server = self.connect()
+
+        def trace(script, mix, seed):
+            script = with_tight_room(script) if mix.is_tight else script
+            world = TracedWorld(server, server.ask("SCRIPT", "LOAD", WITH_VIRTUAL_CLOCK % script), mix, seed)
+            world.run_mix()
+            return world.trace
+
+        for seed in range(FIRST_SEED, FIRST_SEED + WORLDS):
+            mix = (SLOW_OR_LOST, SOME_LOCKS, SLOW_AND_TIGHT)[seed % 3]
+            self.assertEqual(trace(SCRIPT, mix, seed), trace(RULES, mix, seed), f"seed {seed}")
+
+    def test_before_cluster_version_4_a_first_miss_writes_only_fields_that_0_3_0_knows(self):
+        server = self.connect()
+        server.ask("MSET", *range(20_000))
+        self.assertIsNone(server.ask("EVAL", SCRIPT, 1, "a", 300_000, WAIT, b"\1", "get", "a"))
+        self.assertEqual(server.ask("KEYS", "~q:*"), [b"~q:lease:a"])
+        self.assertEqual(set(server.ask("HKEYS", "~q:lease:a")), {b"count", b"busy", b"ends", b"wait"})
 
     def test_without_room_a_late_stale_fill_expires(self):
         world = self.tight_world()

@@ -3,6 +3,7 @@
 import base64
 import itertools
 import random
+import re
 import threading
 import time
 
@@ -333,6 +334,26 @@ class Commands(LeasesTest):
         self.assertEqual([client.ask("GET", "u:1") for _ in range(3)], [None] * 3)
         self.assertEqual(client.ask_all([("SET", "u:1", n) for n in range(3)] + [("GET", "u:1")])[-1], b"2")
 
+    def test_a_first_miss_is_a_short_call_by_sha1_and_needs_no_loaded_script_and_no_right_to_evalsha(self):
+        proxy, (server,) = self.redis_pool(1, workers=1, **LEASES)
+        client, direct = self.client(proxy.address()), self.client(server.address)
+
+        def calls_of_misses():
+            direct.ask("CONFIG", "RESETSTAT")
+            keys = [f"u:{next(self.numbers)}" for _ in range(10)]
+            self.assertEqual([client.ask("GET", key) for key in keys], [None] * 10)
+            found = re.findall(rb"cmdstat_(\w+):calls=(\d+).*rejected_calls=(\d+)", direct.ask("INFO", "commandstats"))
+            self.assertEqual(direct.ask("EXISTS", *("~q:lease:" + key for key in keys)), 10)
+            calls = {name.decode(): int(run) + int(rejected) for name, run, rejected in found}
+            return [calls.get(name, 0) for name in ("evalsha", "eval", "hset", "hgetall")]
+
+        self.assertEqual(calls_of_misses(), [10, 1, 10, 0])
+        self.assertEqual(calls_of_misses(), [10, 0, 10, 0])
+        direct.ask("SCRIPT", "FLUSH")
+        self.assertEqual(calls_of_misses(), [10, 1, 10, 0])
+        direct.ask("ACL", "SETUSER", "default", "-evalsha")
+        self.assertEqual(calls_of_misses(), [1, 10, 10, 0])
+
     def test_a_burst_of_misses_waits_for_room_on_the_link(self):
         server = self.redis()
         proxy = self.quorate({"p": {"backends": [server.address], **LEASES}}, workers=1, top={"max_memory": "256MiB"})
@@ -354,7 +375,9 @@ class Commands(LeasesTest):
             server = self.redis(program=program)
             proxy = self.quorate({"p": {"backends": [server.address], **LEASES}}, workers=1)
             client, direct = self.client(proxy.address()), self.client(server.address)
+            client.ask("MGET", "u:2")  # the first miss of a key needs fewer rights
             for rule in ("-eval", "-time", "-hgetall"):
+                direct.ask("SCRIPT", "FLUSH")
                 direct.ask_all([("SET", "u:1", "old"), ("ACL", "SETUSER", "default", rule)])
                 self.assert_error(client.ask("GET", "u:2"), b"MISCONF backend")
                 self.assertIsInstance(client.ask("DEL", "u:1"), Error)
