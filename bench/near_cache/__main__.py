@@ -1,12 +1,12 @@
 """`make bench NAME=near_cache`: a Zipf load through nutcracker, and through
-quorate without and with the near cache; and the instructions of a hit.
+quorate without and with the near cache; the instructions of a hit; and the server's commands at low rates.
 
-    near_cache --build build                 writes bench/results/near_cache.md (5 minutes)
+    near_cache --build build                 writes bench/results/near_cache.md (7 minutes)
     near_cache --build build --mode quick    few keys and requests, into BUILD/bench-results
     near_cache --build build zipf            repeats this part and keeps the other results
 
-The parts are zipf and instructions. Everything runs on loopback of this machine, and ends with this
-program.
+The parts are zipf, instructions and steady. QUORATE_REFERENCE names an older program, for the part
+steady. Everything runs on loopback of this machine, and ends with this program.
 """
 import os
 import sys
@@ -19,6 +19,7 @@ def main():
     run = Run("near_cache", __doc__, uses=("side_by_side",))
     import near_cost
     import near_page
+    import near_steady
 
     bench = near_cost.Bench(run.build)
     effort = (
@@ -30,6 +31,7 @@ def main():
         {
             "zipf": lambda: bench.zipf(**effort),
             "instructions": lambda: bench.instructions(16_000 if run.full else 1600),
+            "steady": lambda: near_steady.measure(bench.program, *((60, 60) if run.full else (1, 2))),
         },
         near_page.write,
     )

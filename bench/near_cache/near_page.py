@@ -37,9 +37,22 @@ def _instructions(counts):
     yield f"A key outside the list should cost at most 300 more than without lists. The difference is {outside:,.0f}: {_verdict(outside <= 300)}.\n"
 
 
+def _steady(values):
+    yield (
+        "## Steady reads\n\nOne client reads a key that never changes, through one worker. The table has the commands that the server gets for each read, "
+        f"in {values['seconds']} s after {values['warm_up']} s of such reads.\nThey include PINGs and sync markers, but no health checks. "
+        "The settings for sidecars are those of [the guide](../../docs/operating/near-cache.md#in-a-sidecar). The reference is the program that QUORATE_REFERENCE named.\n"
+    )
+    yield "| settings | reads a second | gaps | commands | with the reference |\n|---|--:|---|--:|--:|"
+    for row in values["rows"]:
+        reference = f"{row['reference']:.2f}" if "reference" in row else ""
+        yield f"| {row['settings']} | {row['rate']} | {row['gaps']} | {row['now']:.2f} | {reference} |"
+    yield f"\nA read should cost at most 1.1 commands: {_verdict(max(row['now'] for row in values['rows']) <= 1.1)}.\n"
+
+
 def write(results, kept):
     lines, load = [], 0
-    for name, render in (("zipf", _zipf), ("instructions", _instructions)):
+    for name, render in (("zipf", _zipf), ("instructions", _instructions), ("steady", _steady)):
         path = os.path.join(kept, name + ".json")
         if os.path.exists(path):
             with open(path, encoding="utf-8") as file:

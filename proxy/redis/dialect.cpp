@@ -65,24 +65,26 @@ RedisDialect::RedisDialect(Core& relay)
   return dispatch_slow_path(session, lookup, raw);
 }
 
-[[gnu::noinline]] bool RedisDialect::dispatch_with_near_cache(Session& session,
+[[gnu::noinline]] Stop RedisDialect::dispatch_with_near_cache(Session& session,
                                                               const wire::CommandLookup& lookup,
                                                               std::string_view raw) {
   if (!filters_.near_cache.is_only_filter(session) || lookup.error != wire::CommandError::kNone ||
       relay_.pauses.any() || raw.size() > limits::kReadBytes) {
-    return false;
+    return std::nullopt;
   }
   const Command command{session, *lookup.spec, request_.arguments, raw};
   const bool is_read = command.spec.flags.has(CommandFlag::kReadonly);
   const bool is_listed_read =
       is_read && command.arguments.size() > 1 &&
       relay_.pools[session.pool].plan->policies.is_in_near_cache_list(command.arguments[1]);
-  if (is_listed_read && filters_.near_cache.answer(command)) return true;
+  if (is_listed_read) {
+    if (const Stop stop = filters_.near_cache.answer(command)) return stop;
+  }
   const uint32_t slot = session.slots.next();
-  if (!forward_at_once(session, command.spec, raw)) return false;
+  if (!forward_at_once(session, command.spec, raw)) return std::nullopt;
   if (is_listed_read) filters_.near_cache.on_passed(command);
   if (!is_read) filters_.write_filter.on_sent(command, slot);
-  return true;
+  return kDone;
 }
 
 [[gnu::always_inline]] inline void RedisDialect::drop_answers(const Session& session) {
@@ -263,7 +265,9 @@ bool RedisDialect::needs_copies(const relay::PoolPlan& plan, std::string_view re
 [[gnu::noinline]] DispatchResult RedisDialect::dispatch_slow_path(Session& session,
                                                                   const wire::CommandLookup& lookup,
                                                                   std::string_view raw) {
-  if (session.has_policies && dispatch_with_near_cache(session, lookup, raw)) return kDone;
+  if (session.has_policies) {
+    if (const Stop stop = dispatch_with_near_cache(session, lookup, raw)) return *stop;
+  }
   if (connection_.sentinel.is_needed()) [[unlikely]] {
     if (const Stop stop = connection_.sentinel.run(session, lookup, request_.arguments))
       return *stop;

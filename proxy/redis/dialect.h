@@ -174,9 +174,9 @@ class RedisDialect final : public relay::Dialect {
   DispatchResult dispatch(Session& session, std::string_view raw);
   /// Returns false unless request_ has one key and a known form, and its main link takes it now.
   bool forward_at_once(Session& session, const wire::CommandSpec& spec, std::string_view raw);
-  /// Returns false if the command needs the Dispatcher. This is the fast path of a pool whose only
-  /// key policy is the near cache.
-  bool dispatch_with_near_cache(Session& session, const wire::CommandLookup& lookup,
+  /// Returns nothing if the command needs the Dispatcher. This is the fast path of a pool whose
+  /// only key policy is the near cache.
+  Stop dispatch_with_near_cache(Session& session, const wire::CommandLookup& lookup,
                                 std::string_view raw);
   DispatchResult dispatch_slow_path(Session& session, const wire::CommandLookup& lookup,
                                     std::string_view raw);

@@ -8,7 +8,8 @@ namespace quorate::redis {
 namespace {
 
 constexpr size_t kSketchCounts = size_t{1} << 17;
-constexpr base::Duration kHalveSketchEvery = std::chrono::seconds(10);
+/// So one read a second reaches the default of admit_after.
+constexpr base::Duration kHalveSketchEvery = std::chrono::seconds(40);
 /// The sketch is also halved after admit_after times so many misses. So misses of many different
 /// keys raise its counts to only about half of admit_after.
 constexpr uint64_t kMissesPerCount = kSketchCounts / 8;

@@ -38,6 +38,7 @@ struct CacheEntry {
         field(read.field) {}
 
   bool is_filled() const { return !reply.empty(); }
+  bool is_being_read() const { return renew_if_busy == base::kNever; }
   /// Returns the memory that the entry takes, with its places in the indexes.
   size_t bytes() const;
 
@@ -60,7 +61,8 @@ struct CacheEntry {
   base::Instant expires = base::kNever;
   base::Instant renew_if_busy = base::kNever;  ///< kNever while the server is being read
   base::Instant renew_if_used = base::kNever;
-  base::Instant next_expires = base::kNever;  ///< by the PTTL that precedes the awaited reply
+  base::Instant next_expires = base::kNever;  ///< by the last PTTL
+  base::Instant ttl_due{};                    ///< a fill before this time needs no PTTL
 
   CacheEntry* newer = nullptr;
   CacheEntry* older = nullptr;

@@ -23,7 +23,15 @@ constexpr size_t kMaxCachedMgetKeys = 1024;
 constexpr size_t kLargestHit = 256 * limits::kKiB;
 // The hits since the server was last read, with which an entry is read again.
 constexpr uint32_t kHitsOfUsedEntry = 2;
-constexpr uint32_t kHitsOfBusyEntry = 16;
+constexpr uint32_t kHitsOfBusyEntry = 32;
+
+/// Returns true if the next hit of the entry should read it again.
+bool is_due(const CacheEntry& entry, base::Instant now) {
+  if (now < entry.renew_if_busy) [[likely]]
+    return false;
+  return entry.recent_hits + 1 >=
+         (now >= entry.renew_if_used ? kHitsOfUsedEntry : kHitsOfBusyEntry);
+}
 
 bool may_have_near_cache(const PoolPlan& pool) {
   return pool.has_near_cache() && !pool.is_quorum() && !pool.by_slot;
@@ -51,7 +59,7 @@ bool NearCache::is_only_filter(const Session& session) const {
 }
 
 DispatchResult NearCache::run(const Command& command, const Next& next) {
-  if (answer(command)) return kDone;
+  if (const Stop stop = answer(command)) return *stop;
   const DispatchResult progress = next(command);
   if (progress.is_done()) on_passed(command);
   return progress;
@@ -59,23 +67,26 @@ DispatchResult NearCache::run(const Command& command, const Next& next) {
 
 // --- hits ---
 
-bool NearCache::answer(const Command& command) {
-  Session& session = command.session;
+Stop NearCache::answer(const Command& command) {
+  const Session& session = command.session;
   PoolCache* cache = cache_for(command);
-  if (cache == nullptr) return false;
-  PoolRuntime& pool = relay_.pools[session.pool];
-  if (!pool.plan->policies.is_in_near_cache_list(command.arguments[1]) || !may_use_cache(session) ||
-      !may_hit_now(session)) {
-    return false;
+  if (cache == nullptr ||
+      !relay_.pools[session.pool].plan->policies.is_in_near_cache_list(command.arguments[1]) ||
+      !may_use_cache(session) || !may_hit_now(session)) {
+    return std::nullopt;
   }
-  const std::string_view reply = command.spec.id == RedisCommand::kMget
-                                     ? reply_to_mget(*cache, command)
-                                     : reply_to_one(*cache, command);
-  if (reply.empty()) return false;
-  ++pool.counters.near_cache.hits;
+  return command.spec.id == RedisCommand::kMget ? answer_mget(*cache, command)
+                                                : answer_one(*cache, command);
+}
+
+DispatchResult NearCache::reply(const Command& command, std::string_view bytes) {
+  Session& session = command.session;
+  link::NearCacheCounters& counters = relay_.pools[session.pool].counters.near_cache;
+  const bool has_waited = !waited_.empty() && waited_.erase(session.client_id) != 0;
+  ++(has_waited ? counters.misses : counters.hits);
   session.last_command = static_cast<uint16_t>(command.spec.id);
-  relay_.output.reply(session, reply);
-  return true;
+  relay_.output.reply(session, bytes);
+  return kDone;
 }
 
 PoolCache* NearCache::cache_for(const Command& command) const {
@@ -105,13 +116,15 @@ bool NearCache::may_hit_now(const Session& session) const {
   return !writes && !session::has_open_writes(session) && session.slots.held_bytes() < kLargestHit;
 }
 
-CacheEntry* NearCache::find_valid(PoolCache& cache, PoolRuntime& pool, const CachedRead& read) {
+CacheEntry* NearCache::find_valid(PoolCache& cache, PoolRuntime& pool, const CachedRead& read,
+                                  base::Duration grace) {
   CacheEntry* entry = cache.entries.find(read);
   if (entry == nullptr) return nullptr;
   relay::WriteCounters& writes = *relay_.facts.writes;
   if (entry->writes != writes.of_key(read.key_hash) || entry->generation != writes.generation()) {
     cache.invalidate(*entry);
-  } else if (relay_.turn.now() >= entry->expires ||
+  } else if (relay_.turn.now() - grace >= entry->expires ||
+             relay_.turn.now() >= entry->next_expires ||
              (entry->plan != plan_ && !is_allowed(pool, *entry))) {
     cache.end(*entry);
   } else {
@@ -129,64 +142,94 @@ bool NearCache::is_allowed(PoolRuntime& pool, const CacheEntry& entry) {
          (is_string || !pool.plan->has_lease(entry.key));
 }
 
-CacheEntry* NearCache::find_hit(PoolCache& cache, const Session& session, const CachedRead& read) {
-  CacheEntry* entry = find_valid(cache, relay_.pools[session.pool], read);
+CacheEntry* NearCache::find_usable(PoolCache& cache, const Session& session, const CachedRead& read,
+                                   base::Duration grace) {
+  CacheEntry* entry = find_valid(cache, relay_.pools[session.pool], read, grace);
   if (entry == nullptr || !entry->is_filled()) return nullptr;
   link::Backend& backend = relay_.backends[entry->backend];
   // A link that connects again may reach another server. A user's link is closed while idle.
   const link::Link* main = backend.plain_link(session.flavor, session.id.place);
   const bool is_served = main != nullptr ? main->state() == link::LinkState::kReady
                                          : backend.separates_users() && backend.is_undisturbed();
-  return is_served && links_.is_confirmed(backend) ? entry : nullptr;
+  return is_served ? entry : nullptr;
+}
+
+bool NearCache::is_fresh(const CacheEntry& entry) const {
+  return relay_.turn.now() < entry.expires && links_.is_confirmed(relay_.backends[entry.backend]);
 }
 
 void NearCache::use(PoolCache& cache, CacheEntry& entry) {
+  const bool renews = is_due(entry, relay_.turn.now());
   cache.entries.make_newest(entry);
   ++entry.hits;
   ++entry.recent_hits;
   link::Backend& backend = relay_.backends[entry.backend];
-  const base::Instant now = relay_.turn.now();
-  if (now >= entry.renew_if_busy) [[unlikely]] {
-    const uint32_t needed = now >= entry.renew_if_used ? kHitsOfUsedEntry : kHitsOfBusyEntry;
-    if (entry.recent_hits >= needed && links_.prepare(backend)) return links_.fill(backend, entry);
-  }
+  if (renews && links_.prepare(backend)) return links_.fill(backend, entry);
   links_.keep_confirmed(backend);
 }
 
-std::string_view NearCache::reply_to_one(PoolCache& cache, const Command& command) {
-  CacheEntry* entry = find_hit(cache, command.session, read_of(command));
-  if (entry == nullptr) return {};
+Stop NearCache::await(const Session& session, std::span<CacheEntry* const> entries) {
+  if (session.slots.in_flight() != 0) return std::nullopt;
+  const base::Instant now = relay_.turn.now();
+  // Later commands of a pipeline ask nothing, or each of them could take a round trip.
+  const bool may_ask = session.last_input == now;
+  link::Backend* awaited = nullptr;
+  for (CacheEntry* entry : entries) {
+    if (is_fresh(*entry)) continue;
+    awaited = &relay_.backends[entry->backend];
+    if (!links_.answers_soon(*awaited)) return std::nullopt;
+    const bool is_over = now >= entry->expires;
+    if (entry->is_being_read() || (!is_over && links_.is_pinged(*awaited))) continue;
+    if (!may_ask) return std::nullopt;
+    if (is_over || is_due(*entry, now)) {
+      links_.fill(*awaited, *entry);
+    } else {
+      links_.keep_confirmed(*awaited);
+    }
+  }
+  links_.await(*awaited, session);
+  waited_.insert(session.client_id);
+  return Wait::kQuestion;
+}
+
+Stop NearCache::answer_one(PoolCache& cache, const Command& command) {
+  CacheEntry* entry = find_usable(cache, command.session, read_of(command), kEntryLifetime);
+  if (entry == nullptr) return std::nullopt;
+  if (!is_fresh(*entry)) return await(command.session, {&entry, 1});
   use(cache, *entry);
   if (entry->command != RedisCommand::kHgetall || is_resp3(command.session))
-    return value_for(command.session, *entry);
+    return reply(command, value_for(command.session, *entry));
   // RESP2 has an array in place of the map.
   const std::string_view map = entry->reply;
   const size_t line_end = map.find('\r');
   reply_.clear();
   wire::append_array(reply_,
                      2 * base::parse_integer<size_t>(map.substr(1, line_end - 1)).value_or(0));
-  return reply_.append(map.substr(line_end + 2));
+  return reply(command, reply_.append(map.substr(line_end + 2)));
 }
 
-std::string_view NearCache::reply_to_mget(PoolCache& cache, const Command& command) {
+Stop NearCache::answer_mget(PoolCache& cache, const Command& command) {
   const Arguments keys = command.arguments.subspan(1);
-  if (keys.size() > kMaxCachedMgetKeys) return {};
+  if (keys.size() > kMaxCachedMgetKeys) return std::nullopt;
   found_.clear();
   size_t bytes = 0;
+  bool are_fresh = true;
   for (const std::string_view key : keys) {
-    CacheEntry* entry = find_hit(cache, command.session, {RedisCommand::kGet, key, {}});
-    if (entry == nullptr) return {};
+    CacheEntry* entry = find_usable(cache, command.session, {RedisCommand::kGet, key, {}});
+    if (entry == nullptr) return std::nullopt;
+    are_fresh = are_fresh && is_fresh(*entry);
     bytes += entry->reply.size();
     found_.push_back(entry);
   }
-  if (bytes > kLargestHit) return {};
+  if (bytes > kLargestHit) return std::nullopt;
+  if (!are_fresh) return await(command.session, found_);
   reply_.clear();
   wire::append_array(reply_, keys.size());
   for (CacheEntry* entry : found_) {
     use(cache, *entry);
     reply_.append(value_for(command.session, *entry));
   }
-  return reply_;
+  return reply(command, reply_);
 }
 
 // --- misses ---
@@ -195,6 +238,7 @@ void NearCache::on_passed(const Command& command) {
   PoolCache* cache = cache_for(command);
   if (cache == nullptr) return;
   const Session& session = command.session;
+  waited_.erase(session.client_id);
   PoolRuntime& pool = relay_.pools[session.pool];
   const bool is_mget = command.spec.id == RedisCommand::kMget;
   const Arguments keys = command.arguments.subspan(1, is_mget ? std::dynamic_extent : 1);

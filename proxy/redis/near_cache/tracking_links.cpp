@@ -20,8 +20,9 @@ namespace {
 
 constexpr size_t kLargestCachedReply = 64 * limits::kKiB + 16;  // with its framing
 constexpr uint32_t kMaxTrackingRequests = 2048;
-/// A server does not report SWAPDB, so no entry lasts longer without being read again.
-constexpr base::Duration kEntryLifetime = std::chrono::seconds(10);
+/// A change of the TTL is reported like a write. But the server's clock may differ from ours.
+constexpr base::Duration kAskTtlEvery = std::chrono::seconds(60);
+constexpr base::Duration kLongestWait = std::chrono::milliseconds(50);
 /// A server that saw no reads of a busy key would evict it.
 constexpr base::Duration kRenewBusyEntryAfter = std::chrono::seconds(1);
 constexpr base::Duration kFirstTrackingBackoff = std::chrono::milliseconds(50);
@@ -33,6 +34,11 @@ constexpr base::Duration kUsefulTrackingLink = std::chrono::seconds(1);
 bool has_expiring_fields(const link::Backend& backend) {
   const auto release = ServerRelease::of(backend.description.name, backend.server_version);
   return release.redis >= 704 || release.valkey >= 900;
+}
+
+/// A later reply would hardly be young enough for a hit.
+base::Duration longest_wait(const link::Backend& backend) {
+  return std::min(kLongestWait, backend.limits().near_cache_max_staleness / 2);
 }
 
 }  // namespace
@@ -54,8 +60,10 @@ void TrackingLinks::fill(link::Backend& backend, CacheEntry& entry) {
   entry.renew_if_busy = entry.renew_if_used = base::kNever;
   const auto checked =
       relay::SyncScope::if_shared_by_users(relay_.sync_markers, backend.tracking_link());
-  send(backend, {"PTTL", entry.key},
-       pending_of(backend, Request::kTtl, wire::kIntegerReply, entry.id));
+  if (relay_.turn.now() >= entry.ttl_due) {
+    send(backend, {"PTTL", entry.key},
+         pending_of(backend, Request::kTtl, wire::kIntegerReply, entry.id));
+  }
 
   const bool is_all = entry.command == RedisCommand::kHgetall;
   const link::Pending value = pending_of(
@@ -88,6 +96,40 @@ void TrackingLinks::keep_confirmed(link::Backend& backend) {
        pending_of(backend, Request::kPing, wire::kStatusReply, {}));
 }
 
+bool TrackingLinks::answers_soon(link::Backend& backend) {
+  const State& state = states_[backend.number()];
+  const link::Link& link = backend.tracking_link();
+  const base::Duration limit = longest_wait(backend);
+  // Where scripts run, the next one could spoil the confirmation.
+  return link.state() == link::LinkState::kReady && prepare(backend) && state.round_trip < limit &&
+         state.confirmed_writes == relay_.facts.writes->of_pool(backend.pool()) &&
+         (link.pendings().empty() || link.pendings().front().arrival > relay_.turn.now() - limit);
+}
+
+void TrackingLinks::await(link::Backend& backend, const Session& session) {
+  const base::Instant deadline = relay_.turn.now() + longest_wait(backend);
+  waiters_[backend.number()].push_back({session.id, backend.tracking_link().pushed(), deadline});
+  relay_.turn.wake_at(deadline);
+}
+
+template <class IsOver>
+void TrackingLinks::resume_waiters(cluster::BackendId backend, IsOver is_over) {
+  const auto found = waiters_.find(backend);
+  if (found == waiters_.end()) return;
+  std::deque<Waiter>& waiters = found->second;
+  for (; !waiters.empty() && is_over(waiters.front()); waiters.pop_front())
+    relay_.clients.on_answer(waiters.front().session);
+  if (waiters.empty()) waiters_.erase(found);
+}
+
+void TrackingLinks::on_time() {
+  for (auto next = waiters_.begin(); next != waiters_.end();) {
+    resume_waiters((next++)->first,
+                   [this](const Waiter& waiter) { return waiter.deadline <= relay_.turn.now(); });
+  }
+  for (const auto& [backend, waiters] : waiters_) relay_.turn.wake_at(waiters.front().deadline);
+}
+
 void TrackingLinks::send(link::Backend& backend, std::initializer_list<std::string_view> words,
                          const link::Pending& pending) {
   request_.clear();
@@ -112,6 +154,10 @@ void TrackingLinks::on_reply(link::Link& link, link::Pending& pending,
   const auto request = static_cast<Request>(pending.opcode);
   const std::string_view reply = piece.view();
   const bool is_error = reply.starts_with('-') || reply.starts_with('!');
+  state.round_trip = relay_.turn.now() - pending.arrival;
+  resume_waiters(backend.number(), [&link](const Waiter& waiter) {
+    return static_cast<int32_t>(waiter.position - link.popped()) <= 1;
+  });
   if (request == Request::kPing) state.is_pinged = false;
   if (!is_error) {
     state.confirmed_at = pending.arrival;
@@ -130,10 +176,14 @@ void TrackingLinks::on_reply(link::Link& link, link::Pending& pending,
   if (request == Request::kValue) return on_value(backend, *entry, pending.arrival, reply);
   const auto ttl = base::parse_integer<int64_t>(reply.substr(1, reply.size() - 3));
   if (!ttl) return cache.end(*entry);
-  const bool expires_soon = *ttl >= 0 && *ttl < kEntryLifetime / std::chrono::milliseconds(1) &&
+  // A fill just before `ttl_due` must end well before the key does.
+  constexpr base::Duration kShortTtl = kAskTtlEvery + 2 * kEntryLifetime;
+  const bool expires_soon = *ttl >= 0 && *ttl < kShortTtl / std::chrono::milliseconds(1) &&
                             !base::mutated(NearMutation::kIgnoreTtl);
   entry->next_expires =
       expires_soon ? pending.arrival + std::chrono::milliseconds(*ttl) : base::kNever;
+  entry->ttl_due =
+      expires_soon ? entry->next_expires - 2 * kEntryLifetime : pending.arrival + kAskTtlEvery;
 }
 
 void TrackingLinks::on_value(const link::Backend& backend, CacheEntry& entry, base::Instant sent,
@@ -187,6 +237,7 @@ bool TrackingLinks::on_push(link::Link& link, const link::ReplyPiece& piece) {
 void TrackingLinks::on_link_closing(const link::Link& link, relay::LinkLoss loss) {
   PoolCache* cache = cache_of(link);
   if (cache == nullptr) return;
+  resume_waiters(link.backend(), [](const Waiter&) { return true; });
   if (!base::mutated(NearMutation::kEntriesOutliveLink)) cache->invalidate_backend(link.backend());
   // The server has accepted another handshake, so it refuses RESP3.
   const link::Backend& backend = relay_.backends.of(link);

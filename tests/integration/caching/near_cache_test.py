@@ -4,6 +4,7 @@ import base64
 import re
 import socket
 import threading
+import time
 
 import harness
 from harness import HOST, free_port, slow, wait_until
@@ -68,6 +69,19 @@ class Caching:
         """Returns the raw reply, once no server gets the command."""
         wait_until(lambda: self.is_hit(client, *command), f"a hit of {command}")
         return self.reply
+
+    def assert_rare_reads_are_cheap(self, client):
+        """Each read comes after the default staleness. A busy machine can send one the usual way."""
+
+        def cost_only_pings():
+            before = self.calls("get|echo")
+            for _ in range(4):
+                time.sleep(0.15)
+                self.assertEqual(client.ask("GET", "n:k"), b"1")
+            return self.calls("get|echo") == before
+
+        client.ask("SET", "n:k", 1)
+        wait_until(cost_only_pings, "reads without a GET and a sync marker")
 
     def pool(self, *options, count=1, workers=1, top=None, program="redis-server", **settings):
         self.servers = [self.redis(*options, program=program) for _ in range(count)]
@@ -155,6 +169,10 @@ class Hits(Caching, harness.Test):
             return was_hit
 
         wait_until(is_cached_until_it_expires, "a hit within the key's life")
+
+    def test_a_rare_read_costs_the_server_only_a_ping(self):
+        client, _ = self.pool(near_cache_max_staleness="100ms")
+        self.assert_rare_reads_are_cheap(client)
 
     def test_a_frozen_server_ends_the_hits(self):
         client, direct = self.pool(near_cache_max_staleness="200ms", request_timeout="300ms")
@@ -382,6 +400,12 @@ class Changes(Caching, MigrationTest):
             "the failover",
         )
         self.assert_follows(client, self.primary_of(member, servers), b"after")
+
+    def test_a_rare_read_costs_a_primary_only_a_ping(self):
+        (servers,) = self.shard_servers()
+        (member,) = self.found_with_shards([servers], "async", **{**CACHE, "near_cache_max_staleness": "100ms"})
+        self.watch(self.primary_of(member, servers))
+        self.assert_rare_reads_are_cheap(self.client(member.proxy.address()))
 
     def test_the_cache_follows_the_sentinels(self):
         options = ["--repl-diskless-sync-delay", "0", "--replica-announce-ip", HOST]

@@ -25,6 +25,7 @@ bool Servers::serve(simulation::Socket& socket) {
   }
   const Words command(request.arguments.begin(), request.arguments.end());
   input.erase(0, request.size);
+  ++commands;
   const std::string reply = execute(socket.backend, connections_[&socket], command);
   socket.to_relay += reply;
   return true;
@@ -61,14 +62,14 @@ std::string Servers::execute(uint32_t server, Connection& connection, const Word
     connection.in_multi = true;
   } else if (name == "hello") {
     connection.is_resp3 = command.size() > 1 && command[1] == "3";
-    return "*2\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n";
+    reply = wire::encode_command({"version", version});
   } else if (name == "info") {
     wire::append_bulk(reply, "# Server\r\nrun_id:" + std::to_string(server) + "\r\n");
   } else if (name == "client") {
     connection.tracks = command[2] == "ON";
   } else if (name == "echo") {
     wire::append_bulk(reply, command[1]);
-  } else if (name == "get") {
+  } else if (name == "get" || name == "hget") {  // each field has the key's value
     append_value(command[1]);
   } else if (name == "mget") {
     wire::append_array(reply, command.size() - 1);

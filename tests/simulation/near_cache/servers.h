@@ -43,6 +43,8 @@ class Servers {
 
   base::Instant now{};
   uint32_t owner = 0;
+  std::string version = "7.0.15";
+  uint64_t commands = 0;  ///< that serve() has executed
   std::array<std::vector<Version>, kKeys.size()> history{{{{}}, {{}}}};
   /// The versions that each write has made, and that each WATCH has seen.
   std::map<std::string, Versions, std::less<>> executed;

@@ -15,6 +15,7 @@
 #include "tests/simulation/kit/event_queue.h"
 #include "tests/simulation/kit/swarm.h"
 #include "tests/simulation/near_cache/servers.h"
+#include "tests/simulation/near_cache/steady.h"
 #include "tests/simulation/relay/plans.h"
 
 namespace quorate::near_cache_simulation {
@@ -110,6 +111,7 @@ class World {
   bool is_wiping_ = false;
   uint64_t last_value_ = 0;
   uint64_t unknown_writes_ = 0;
+  uint64_t waits_ = 0;  ///< turns at whose end a read waited for a tracking link
   uint64_t trace_ = 0;
 };
 
@@ -242,7 +244,10 @@ void World::end_turn(uint32_t worker) {
     loop.forget(*socket);
   }
   for (Client& client : clients_) {
-    if (client.worker == worker) take_replies(client);
+    if (client.worker != worker) continue;
+    take_replies(client);
+    const session::Session* session = loop.core().clients.find(client.socket->session);
+    waits_ += session != nullptr && session->wait == session::Wait::kQuestion ? 1 : 0;
   }
 }
 
@@ -383,7 +388,7 @@ void World::check_read(const Client& client, const Call& call, std::string_view 
 
 void World::add_counts(kit::Outcome& outcome) const {
   outcome.trace = trace_;
-  outcome.counts = {0, 0, 0, unknown_writes_};
+  outcome.counts = {0, 0, 0, unknown_writes_, waits_};
   for (const auto& loop : loops_) {
     const link::NearCacheCounters& counters = loop->core().pools[0].counters.near_cache;
     outcome.counts[0] += counters.hits;
@@ -399,6 +404,7 @@ kit::Outcome run_world(uint64_t seed, bool verbose) {
   kit::Outcome outcome{.setting = "two workers"};
   try {
     world.run();
+    check_steady_reads(seed);
   } catch (const kit::Violation& violation) {
     outcome.violation = violation.what;
   }

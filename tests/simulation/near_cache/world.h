@@ -17,7 +17,7 @@
 namespace quorate::near_cache_simulation {
 
 inline constexpr auto kCountNames =
-    std::to_array<std::string_view>({"hits", "misses", "invalidations", "unknown_writes"});
+    std::to_array<std::string_view>({"hits", "misses", "invalidations", "unknown_writes", "waits"});
 
 kit::Outcome run_world(uint64_t seed, bool verbose);
 
