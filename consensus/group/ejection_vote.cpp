@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "consensus/cluster/observers/observer_credential.h"
 #include "consensus/cluster/pool_access.h"
 #include "consensus/group/mutation.h"
 #include "consensus/raft/majority.h"
@@ -233,7 +234,8 @@ void EjectionVote::judge_sessions(const cluster::ClusterMap& map, Instant now,
     if (proposed_.contains(id)) continue;
     const bool optional = session.ttl_ms != 0;
     const Duration time =
-        optional ? milliseconds(session.ttl_ms) : options_.session_timeout * multiplier_;
+        optional ? std::min<Duration>(milliseconds(session.ttl_ms), cluster::kLongestSessionExpiry)
+                 : options_.session_timeout * multiplier_;
     const Instant end = heard_.at(id).when + time;
     if (now <= end) {
       wake_at(end + Duration(1));

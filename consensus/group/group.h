@@ -86,10 +86,9 @@ class Group {
   /// Messages to `member` were lost, or cannot be delivered.
   void on_connection_lost(MemberId member, Instant now);
   void on_observer_connected(ConnectionId connection, const cluster::Program& program, Instant now);
-  /// Marks an observer that has only observer_secret (observer_rights.h), before its first message.
-  /// With a `name`, its session must have that name.
-  void restrict_observer(ConnectionId connection, const std::string& name = {}) {
-    rights_.restrict(connection, name);
+  /// Marks a restricted observer (observer_rights.h) before its first message, and after a reload.
+  void restrict_observer(ConnectionId connection, Restriction restriction = {}) {
+    rights_.restrict(connection, std::move(restriction));
   }
   [[nodiscard]] bool on_observer_message(ConnectionId connection, std::string_view bytes,
                                          Instant now);

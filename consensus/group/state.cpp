@@ -147,22 +147,25 @@ bool Group::on_observer_message(ConnectionId connection, std::string_view bytes,
   auto message = decode_observer_message(bytes);
   bool fine = message.has_value();
   if (fine) {
-    if (const auto* subscribe = std::get_if<Subscribe>(&*message)) {
-      fine = feed_.subscribe(connection, *subscribe, map_, now);
+    if (auto* subscribe = std::get_if<Subscribe>(&*message)) {
+      fine = rights_.admit(connection, subscribe->name, options_.max_observers) &&
+             feed_.subscribe(connection, *subscribe, map_, now);
+    } else if (rights_.is_restricted(connection) && !feed_.subscribed(connection)) {
+      fine = feed_.is_gone(connection);  // it must not keep a place that admit() has not given
     } else if (auto* confirm = std::get_if<Confirm>(&*message)) {
       if (!rights_.may_confirm(connection, confirm->session, map_)) confirm->session = {};
       fine = feed_.confirm(connection, *confirm, now);
-    } else if (const auto* propose = std::get_if<Propose>(&*message)) {
+    } else if (auto* propose = std::get_if<Propose>(&*message)) {
       fine = feed_.subscribed(connection) || feed_.is_gone(connection);
       const OfObserver origin{connection, propose->request};
-      if (auto refused = rights_.judge(connection, propose->what, map_, now)) {
-        finish(origin, *std::move(refused));
+      if (auto outcome = rights_.judge(connection, propose->what, map_, now)) {
+        finish(origin, *std::move(outcome));
       } else if (feed_.subscribed(connection)) {
         start(origin, propose->what);
       }
     } else if (auto* health = std::get_if<HealthSummary>(&*message)) {
       feed_.on_health(connection, rights_.filter(connection, std::move(*health), map_));
-    } else {
+    } else if (rights_.may_report(connection, std::get<FailureReport>(*message).backend, map_)) {
       detector_.on_traffic(std::get<FailureReport>(*message).backend, now);
     }
   }

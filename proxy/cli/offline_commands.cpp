@@ -89,7 +89,11 @@ int run_voter_key(const std::string& config_file, std::ostream& out, std::ostrea
     err << "quorate: " << config_file << " has no cluster.secret, from which the key is made\n";
     return kExitConfiguration;
   }
-  out << peer::key_text(peer::public_key_of(peer::voters_private_key(secret))) << "\n";
+  const auto key_of = [](const std::string& one) {
+    return peer::key_text(peer::public_key_of(peer::voters_private_key(one)));
+  };
+  const std::string& second = settings->cluster.second_secret;
+  out << key_of(secret) << (second.empty() ? "" : " " + key_of(second)) << "\n";
   return kExitOk;
 }
 

@@ -87,6 +87,7 @@ class Comparison {
       const auto change = std::ranges::find(changes_, "cluster.tls", &Change::path);
       if (change != changes_.end()) *change = {change->path, change->what};
     }
+    compare_credentials(before.cluster, after.cluster);
     compare_profiles(before, after);
     compare_pools(before, after);
     return std::move(changes_);
@@ -237,6 +238,26 @@ class Comparison {
       }
     }
     if (kept_before != kept_after) add(path, "order changed", Reload::kLive);
+  }
+
+  void compare_credentials(const ClusterSettings& before, const ClusterSettings& after) {
+    const auto on_removed = [&](const CredentialSettings& old) {
+      add("observer." + old.name, "- credential", Reload::kLive);
+    };
+    const auto on_added = [&](const CredentialSettings& fresh) {
+      add("observer." + fresh.name, "+ credential", Reload::kLive);
+    };
+    const auto on_kept = [&](const CredentialSettings& old, const CredentialSettings& fresh) {
+      compare(old, fresh, "observer." + fresh.name + ".");
+    };
+    compare_named(before.credentials, after.credentials, "observer", on_removed, on_added, on_kept);
+    if (before.has_same_kind_of_secret(after)) return;
+    // See live_settings().
+    for (Change& change : changes_) {
+      if (!change.path.ends_with("secret") && !change.path.starts_with("observer")) continue;
+      change.reload = Reload::kRestart;
+      change.fixed_because = "a reload replaces a secret, but does not turn one on or off";
+    }
   }
 
   void compare_profiles(const Settings& before, const Settings& after) {

@@ -135,6 +135,9 @@ std::string to_toml(const Settings& settings) {
   text += "\n[log]\n" + keys_as_toml(settings.log);
   text += "\n[admin]\n" + keys_as_toml(settings.admin);
   text += "\n[cluster]\n" + keys_as_toml(settings.cluster);
+  for (const CredentialSettings& credential : settings.cluster.credentials) {
+    text += "\n[observer." + credential.name + "]\n" + keys_as_toml(credential);
+  }
   for (const TlsSettings& profile : settings.tls) {
     text += "\n[tls." + profile.name + "]\n" + keys_as_toml(profile);
   }

@@ -23,7 +23,8 @@ namespace {
 template <class Owner>
 constexpr bool kIsTop = std::is_same_v<Owner, Settings>;
 
-constexpr std::array<std::string_view, 5> kTables{"log", "admin", "cluster", "tls", "pool"};
+constexpr std::array<std::string_view, 6> kTables{"log",      "admin", "cluster",
+                                                  "observer", "tls",   "pool"};
 
 bool is_table_name(std::string_view name) {
   return !name.empty() && name.size() <= kLongestPoolName &&
@@ -47,7 +48,8 @@ std::string hint_for(const Entry& entry, std::span<const std::string_view> known
   if (entry.value.table() == nullptr && !home.empty()) return "; it belongs to " + home;
   const std::string near(nearest(entry.key, known));
   if (is_top && std::ranges::count(kTables, near) != 0) {
-    return "; did you mean [" + near + (near == "pool" || near == "tls" ? ".NAME]?" : "]?");
+    return "; did you mean [" + near +
+           (near == "pool" || near == "tls" || near == "observer" ? ".NAME]?" : "]?");
   }
   return near.empty() ? "" : "; did you mean \"" + near + "\"?";
 }
@@ -74,6 +76,7 @@ class SettingsReader : public ValueReader {
 
   template <class Owner>
   std::vector<const Entry*> named_tables(const Entry& entry, const std::string& noun);
+  CredentialSettings read_credential(const Entry& entry);
   TlsSettings read_profile(const Entry& entry);
   PoolSettings read_pool(const Entry& entry);
   void fill_dependent_defaults(PoolSettings& pool, const std::string& path);
@@ -201,6 +204,10 @@ Settings SettingsReader::read_document(const Table& document, Scope scope) {
     if (entry.key == "log") read_table(entry, settings.log);
     if (entry.key == "admin") read_table(entry, settings.admin);
     if (entry.key == "cluster") read_table(entry, settings.cluster);
+    if (entry.key == "observer") {
+      for (const Entry* one : named_tables<CredentialSettings>(entry, "credential"))
+        settings.cluster.credentials.push_back(read_credential(*one));
+    }
     if (entry.key == "tls") {
       for (const Entry* one : named_tables<TlsSettings>(entry, "profile"))
         settings.tls.push_back(read_profile(*one));
@@ -250,6 +257,16 @@ std::vector<const Entry*> SettingsReader::named_tables(const Entry& entry,
     tables.push_back(&one);
   }
   return tables;
+}
+
+CredentialSettings SettingsReader::read_credential(const Entry& entry) {
+  CredentialSettings credential{.name = entry.key};
+  const std::string path = "observer." + entry.key;
+  const std::string where = "[" + path + "]";
+  locations_.set(path, entry.key_location);
+  read_keys(*entry.value.table(), credential, path, where);
+  report_missing<CredentialSettings>(*entry.value.table(), entry.key_location, path, where);
+  return credential;
 }
 
 TlsSettings SettingsReader::read_profile(const Entry& entry) {

@@ -59,6 +59,12 @@ Settings live_settings(const Settings& running, const Settings& wanted) {
   keep_restart_keys(running.cluster, result.cluster);
   // load() has checked the new profile only for the place in the cluster that the file describes.
   const ClusterSettings& cluster = running.cluster;
+  if (!cluster.has_same_kind_of_secret(wanted.cluster)) {
+    result.cluster.secret = cluster.secret;
+    result.cluster.second_secret = cluster.second_secret;
+    result.cluster.observer_secret = cluster.observer_secret;
+    result.cluster.credentials = cluster.credentials;
+  }
   if (cluster.tls && wanted.cluster.tls && wanted.cluster.member == cluster.member) {
     result.cluster.tls = wanted.cluster.tls;
   } else if (cluster.tls) {

@@ -215,10 +215,28 @@ std::optional<std::string> cluster_name(std::string_view text) {
 }
 
 std::optional<std::string> public_key(std::string_view text) {
-  const bool hex = text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
-  if (text.empty() || (hex && text.size() == 64)) return std::nullopt;
+  const auto is_key = [](std::string_view key) {
+    return key.size() == 64 && key.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+  };
+  const size_t space = text.find(' ');
+  if (text.empty() || is_key(text)) return std::nullopt;
+  if (space != std::string_view::npos && is_key(text.substr(0, space)) &&
+      is_key(text.substr(space + 1))) {
+    return std::nullopt;
+  }
   return "must be the 64 hex digits that `quorate member voter-key` prints";
 }
+
+template <>
+constexpr auto kKeysOf<CredentialSettings> = std::to_array<Key<CredentialSettings>>({
+    {"secret",
+     &CredentialSettings::secret,
+     {.validator = credential, .required = true, .secret = true}},
+    {"second_secret",
+     &CredentialSettings::second_secret,
+     {.validator = credential, .secret = true}},
+    {"pools", &CredentialSettings::pools, {.validator = plain_text, .required = true}},
+});
 
 using C = ClusterSettings;
 template <>
@@ -229,10 +247,10 @@ constexpr auto kKeysOf<C> = std::to_array<Key<C>>({
     {"listen", &C::listen, restarted(kMembersKnow)},
     {"advertise", &C::advertise, restarted(kMembersKnow)},
     {"data_dir", &C::data_dir, restarted(kLogIsOpen, {.validator = folder_path})},
-    {"secret", &C::secret, restarted(kPeersProved, {.validator = credential, .secret = true})},
-    {"observer_secret", &C::observer_secret,
-     restarted(kPeersProved, {.validator = credential, .secret = true})},
-    {"voter_key", &C::voter_key, restarted(kPeersProved, {.validator = public_key})},
+    {"secret", &C::secret, {.validator = credential, .secret = true}},
+    {"second_secret", &C::second_secret, {.validator = credential, .secret = true}},
+    {"observer_secret", &C::observer_secret, {.validator = credential, .secret = true}},
+    {"voter_key", &C::voter_key, {.validator = public_key}},
     {"tls", &C::tls, restarted(kPeersProved)},
     {"bootstrap", &C::bootstrap, restarted(kJoinedWith, {.may_be_empty = true})},
     {"join", &C::join, restarted(kJoinedWith, {.may_be_empty = true})},
@@ -482,6 +500,7 @@ template std::span<const Key<LogSettings>> keys_of();
 template std::span<const Key<AdminSettings>> keys_of();
 template std::span<const Key<OperatorSettings>> keys_of();
 template std::span<const Key<ClusterSettings>> keys_of();
+template std::span<const Key<CredentialSettings>> keys_of();
 template std::span<const Key<PoolSettings>> keys_of();
 template std::span<const Key<BackendSettings>> keys_of();
 template std::span<const Key<RuleSettings>> keys_of();

@@ -83,6 +83,10 @@ struct FieldTypes<ClusterSettings> {
                         tls::Choice>;
 };
 template <>
+struct FieldTypes<CredentialSettings> {
+  using Type = MemberOf<CredentialSettings, std::string, std::vector<std::string>>;
+};
+template <>
 struct FieldTypes<TlsSettings> {
   using Type =
       MemberOf<TlsSettings, std::string, tls::Clients, tls::UserFrom, tls::Version, tls::Verify>;

@@ -285,6 +285,17 @@ struct BootstrapMember {
   bool operator==(const BootstrapMember&) const = default;
 };
 
+/// One [observer.NAME]: a credential that this voter accepts from observers.
+struct CredentialSettings {
+  std::string name{};
+  std::string secret{};
+  std::string second_secret{};  ///< valid too, unless it is empty
+  std::vector<std::string> pools{};
+
+  SecretKeys secrets{};
+  bool operator==(const CredentialSettings&) const = default;
+};
+
 /// The Raft group of this proxy. Without `member`, the proxy forms a group of one, in memory.
 struct ClusterSettings {
   std::string name = "quorate";  ///< the cluster's name
@@ -294,8 +305,10 @@ struct ClusterSettings {
   std::optional<Address> advertise{};  ///< default: the entry in `bootstrap`, or `listen`
   std::string data_dir{};
   std::string secret{};           ///< may be empty only if `listen` is loopback
+  std::string second_secret{};    ///< valid too, unless it is empty
   std::string observer_secret{};  ///< optional; allows following the cluster, but no changes
-  std::string voter_key{};        ///< hex (peer/voter_key.h); if empty, the first voter is trusted
+  std::string voter_key{};        ///< one or two (peer/voter_key.h); or the first voter is trusted
+  std::vector<CredentialSettings> credentials{};
   tls::Choice tls{};
   std::vector<BootstrapMember> bootstrap{};
   std::vector<Address> join{};
@@ -314,6 +327,12 @@ struct ClusterSettings {
   bool grouped() const { return !member.empty(); }
   /// Returns true for a voter, and for a learner, which may become one.
   bool may_vote() const { return grouped() && role != MemberRole::kObserver; }
+  /// Returns true if both have a `secret`, or only an `observer_secret`, or neither. Only then can
+  /// a reload lead from the secrets of one to those of the other.
+  bool has_same_kind_of_secret(const ClusterSettings& other) const {
+    return secret.empty() == other.secret.empty() &&
+           (!secret.empty() || observer_secret.empty() == other.observer_secret.empty());
+  }
   /// Returns the address that other members connect to, or nothing if there is no peer port.
   std::optional<Address> own_address() const;
 };

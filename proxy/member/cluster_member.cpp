@@ -15,12 +15,13 @@ cluster::Program own_program(const config::ClusterSettings& settings) {
   return {static_cast<cluster::ClusterVersion>(limit), kVersion};
 }
 
-peer::Local local_of(const config::ClusterSettings& settings) {
+peer::Local local_of(const config::ClusterSettings& settings, const peer::Keyring& keyring) {
   peer::Local local;
   local.hello.cluster = settings.name;
   local.hello.name = settings.member;
   local.hello.program = own_program(settings);
-  local.secret = settings.secret;
+  local.hello.flags = peer::kRotationFlag;
+  local.keyring = keyring;
   return local;
 }
 

@@ -25,13 +25,14 @@ namespace quorate::member {
 cluster::Program own_program(const config::ClusterSettings& settings);
 
 /// Returns the part of a handshake that is the same for each kind of member.
-peer::Local local_of(const config::ClusterSettings& settings);
+peer::Local local_of(const config::ClusterSettings& settings, const peer::Keyring& keyring);
 
 class ClusterMember : public Membership, public Forwarder {
  public:
   ~ClusterMember() override { ASSERT(timer_.is_closed()); }
 
   void renew_tls(const tls::Choice& choice) override { port_->renew_tls(choice); }
+  void renew_keyring(const peer::Keyring& keyring) override { port_->renew_keyring(keyring); }
   void inject(PeerFaults faults) override { port_->inject(std::move(faults)); }
   PeerPort* peer_port() override { return &*port_; }
   std::shared_ptr<const cluster::ClusterMap> map() const override { return map_; }

@@ -49,6 +49,12 @@ bool ForwardRouter::is_restricted(uint64_t reply_to) const {
   return link == 0 || parts_.voter.member->is_restricted(link);
 }
 
+const char* ForwardRouter::refusal_for_forward(uint64_t reply_to, const std::string& pool) {
+  const uint64_t link = link_of(reply_to);
+  return link == 0 ? "the connection is gone"
+                   : parts_.voter.member->refusal_for_forward(link, pool);
+}
+
 void ForwardRouter::flush_forwards() {
   for (const Part* part : {&parts_.voter, &parts_.observer}) {
     if (part->runs()) part->member->flush_forwards();

@@ -53,6 +53,7 @@ class ForwardRouter final : public Forwarder {
   bool reply_forward(uint64_t reply_to, std::string_view bytes, Pieces more) override;
   bool takes_replies(uint64_t reply_to) const override;
   bool is_restricted(uint64_t reply_to) const override;
+  const char* refusal_for_forward(uint64_t reply_to, const std::string& pool) override;
   void flush_forwards() override;
 
  private:

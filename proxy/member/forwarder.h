@@ -33,6 +33,10 @@ class Forwarder {
   virtual bool takes_replies(uint64_t /*reply_to*/) const { return true; }
   /// Returns true if the sender has only observer_secret, or if its connection is gone.
   virtual bool is_restricted(uint64_t /*reply_to*/) const { return false; }
+  /// Returns why a restricted sender may not use the pool, or nullptr.
+  virtual const char* refusal_for_forward(uint64_t /*reply_to*/, const std::string& /*pool*/) {
+    return nullptr;
+  }
   /// Writes the queued messages.
   virtual void flush_forwards() {}
 };

@@ -19,19 +19,19 @@ config::ClusterSettings as_observer(config::ClusterSettings settings) {
     settings.join.push_back(founder.address);
   settings.role = config::MemberRole::kObserver;
   settings.session = false;
-  settings.observer_secret.clear();
   return settings;
 }
 
 }  // namespace
 
 LocalMember::LocalMember(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
-                         config::ClusterSettings settings, std::function<int()> peer_socket,
-                         Upcalls upcalls)
+                         config::ClusterSettings settings, peer::Keyring keyring,
+                         std::function<int()> peer_socket, Upcalls upcalls)
     : loop_(loop),
       buffer_(buffer),
       mailbox_(mailbox),
       settings_(std::move(settings)),
+      keyring_(std::move(keyring)),
       peer_socket_(std::move(peer_socket)),
       upcalls_(std::move(upcalls)),
       map_(std::make_shared<const cluster::ClusterMap>()) {}
@@ -74,7 +74,7 @@ base::Result<bool, std::string> LocalMember::start_voter(LogOpener::Opened found
   parts_.voter = {};
   router_.on_new_voter();
   parts_.has_caught_up = !parts_.observer.runs();
-  auto voter = std::make_unique<Voter>(loop_, buffer_, mailbox_, settings_, seeds_,
+  auto voter = std::make_unique<Voter>(loop_, buffer_, mailbox_, settings_, keyring_, seeds_,
                                        *std::move(found).value(), upcalls_for(parts_.voter));
   if (auto why = voter->start(peer_socket_())) return base::Failure{std::move(*why)};
   parts_.voter.member = std::move(voter);
@@ -97,7 +97,7 @@ void LocalMember::demote() {
 }
 
 void LocalMember::refuse_peers() {
-  peer::Local local = local_of(settings_);
+  peer::Local local = local_of(settings_, keyring_);
   local.refusal = [reason = log_.refusal_for_peers()](const peer::Hello&) { return reason; };
   refusing_port_ = std::make_unique<PeerPort>(loop_, buffer_, std::move(local), settings_.tls,
                                               random_number(), PeerPort::Upcalls());
@@ -114,7 +114,7 @@ void LocalMember::subscribe() {
   if (parts_.observer.runs()) return;
   parts_.observer = {};
   parts_.observer.member = std::make_unique<Observer>(loop_, buffer_, as_observer(settings_),
-                                                      upcalls_for(parts_.observer));
+                                                      keyring_, upcalls_for(parts_.observer));
   if (faults_) parts_.observer.member->inject(faults_);
 }
 
@@ -208,6 +208,13 @@ void LocalMember::renew_tls(const tls::Choice& choice) {
   if (refusing_port_) refusing_port_->renew_tls(choice);
   for (const Part* part : {&parts_.voter, &parts_.observer}) {
     if (part->runs()) part->member->renew_tls(choice);
+  }
+}
+
+void LocalMember::renew_keyring(const peer::Keyring& keyring) {
+  keyring_ = keyring;
+  for (const Part* part : {&parts_.voter, &parts_.observer}) {
+    if (part->runs()) part->member->renew_keyring(keyring);
   }
 }
 

@@ -34,7 +34,8 @@ class LocalMember final : public Membership {
  public:
   /// `peer_socket` returns a new descriptor of the bound peer port, for each new Voter.
   LocalMember(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
-              config::ClusterSettings settings, std::function<int()> peer_socket, Upcalls upcalls);
+              config::ClusterSettings settings, peer::Keyring keyring,
+              std::function<int()> peer_socket, Upcalls upcalls);
 
   /// Returns an error message for the operator, or nullopt. Starts as the Voter, or as the
   /// Observer if this process `succeeds` another one that has the log.
@@ -74,6 +75,7 @@ class LocalMember final : public Membership {
 
   void define(const std::vector<cluster::DefinePool>& seeds) override;
   void renew_tls(const tls::Choice& choice) override;
+  void renew_keyring(const peer::Keyring& keyring) override;
   void request(group::Request request, Answer answer) override;
   void found_despite_marks() override { front().found_despite_marks(); }
   void on_probe(const group::ProbeResult& result) override;
@@ -115,6 +117,7 @@ class LocalMember final : public Membership {
   io::ReadBuffer& buffer_;
   common::Mailbox& mailbox_;
   config::ClusterSettings settings_;
+  peer::Keyring keyring_;
   const std::function<int()> peer_socket_;
   const Upcalls upcalls_;
   std::vector<cluster::DefinePool> seeds_;

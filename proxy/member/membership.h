@@ -22,11 +22,16 @@
 #include "backends/tls/choice.h"
 #include "consensus/base/error.h"
 #include "consensus/cluster/cluster_map.h"
+#include "consensus/cluster/observers/observer_credential.h"
 #include "consensus/group/connectivity.h"
 #include "consensus/group/output.h"
 #include "proxy/member/forwarder.h"
 #include "proxy/member/peers/drill_message.h"
 #include "proxy/member/role.h"
+
+namespace quorate::peer {
+struct Keyring;
+}  // namespace quorate::peer
 
 namespace quorate::member {
 
@@ -58,7 +63,7 @@ struct StatsPeer {
   uint64_t link = 0;
   std::string name{};
   Role role{};
-  bool is_restricted = false;  ///< it has only observer_secret
+  std::shared_ptr<const cluster::ObserverCredential> credential{};  ///< of a restricted observer
 };
 
 /// Callbacks from the peer port to the process. A callback returns false for an invalid message.
@@ -160,6 +165,8 @@ class Membership {
   virtual void define(const std::vector<cluster::DefinePool>& /*seeds*/) {}
   /// Takes the profile of a reload for new peer connections. Open connections stay.
   virtual void renew_tls(const tls::Choice&) {}
+  /// Takes the secrets of a reload. Closes the connections that have none of them.
+  virtual void renew_keyring(const peer::Keyring&) {}
   /// Calls `answer` once, but never after close().
   virtual void request(group::Request request, Answer answer) = 0;
   /// Requests changes whose outcome does not matter. A proxy that is alone makes one map of them.

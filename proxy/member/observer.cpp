@@ -24,11 +24,9 @@ std::vector<std::string> texts_of(const std::vector<config::Address>& addresses)
 }  // namespace
 
 Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::ClusterSettings& settings,
-                   Upcalls upcalls)
+                   const peer::Keyring& keyring, Upcalls upcalls)
     : ClusterMember(loop, settings, std::move(upcalls)) {
-  peer::Local local = local_of(settings);
-  local.observer_secret = settings.observer_secret;
-  local.voter_key = settings.voter_key;
+  peer::Local local = local_of(settings, keyring);
   local.agreed_name = [this](raft::MemberId id) {
     const auto member = map_->members.find(id);
     return member != map_->members.end() ? member->second.name : std::string();

@@ -18,7 +18,7 @@ namespace quorate::member {
 class Observer final : public ClusterMember {
  public:
   Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::ClusterSettings& settings,
-           Upcalls upcalls);
+           const peer::Keyring& keyring, Upcalls upcalls);
 
   void request(group::Request request, Answer answer) override;
   void on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) override;

@@ -46,8 +46,8 @@ bool is_left_out(const cluster::ClusterMap& map, raft::MemberId member) {
 // ---- Start.
 
 Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
-             const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
-             DataDir found, Upcalls upcalls)
+             const config::ClusterSettings& settings, const peer::Keyring& keyring,
+             std::vector<cluster::DefinePool> seeds, DataDir found, Upcalls upcalls)
     : ClusterMember(loop, settings, std::move(upcalls)),
       mailbox_(mailbox),
       seeds_(std::move(seeds)),
@@ -58,10 +58,8 @@ Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
       names_(founders_by_name(settings)),
       addresses_(settings),
       setup_timer_(loop) {
-  peer::Local local = local_of(settings);
+  peer::Local local = local_of(settings, keyring);
   local.hello.address = own_address_;
-  local.observer_secret = settings.observer_secret;
-  if (!local.observer_secret.empty()) local.private_key = peer::voters_private_key(local.secret);
   local.refusal = [this](const peer::Hello& remote) { return refusal_for(remote); };
   local.agreed_name = [this](raft::MemberId id) {
     return names_.agreed(id, *map_, configuration()).value_or("");
@@ -183,9 +181,7 @@ PeerPort::Upcalls Voter::port_upcalls() {
                                          const cluster::Program& program) {
     if (!group_) return;
     group_->on_observer_connected(connection, program, monotonic_now());
-    if (!port_->is_restricted(group::number(connection))) return;
-    const peer::Hello* proved = port_->certified_hello(group::number(connection));
-    group_->restrict_observer(connection, proved != nullptr ? proved->name : "");
+    restrict_observer(connection);
   };
   upcalls.on_observer_message = [this](group::ConnectionId connection, std::string_view bytes) {
     return group_ && group_->on_observer_message(connection, bytes, monotonic_now());
@@ -446,6 +442,58 @@ void Voter::find_moved_members() {
 }
 
 // ---- Peers.
+
+void Voter::restrict_observer(group::ConnectionId connection) {
+  const peer::Authenticator* proofs = port_->authenticator_of(group::number(connection));
+  if (proofs == nullptr || proofs->credential() == nullptr) return;
+  const peer::Hello* certified = port_->certified_hello(group::number(connection));
+  group_->restrict_observer(connection, {.credential = proofs->credential(),
+                                         .name = certified != nullptr ? certified->name : "",
+                                         .credentials = port_->local().keyring.credentials.size()});
+}
+
+void Voter::renew_keyring(const peer::Keyring& keyring) {
+  if (!runs()) return port_->renew_keyring(keyring);
+  std::set<std::string, std::less<>> removed;
+  for (const auto& credential : port_->local().keyring.credentials)
+    removed.insert(credential->name);
+  for (const auto& credential : keyring.credentials) removed.erase(credential->name);
+  const std::vector<group::ObserverStatus> observers = group_->status().observers;
+  port_->renew_keyring(keyring);
+  if (!runs()) return;
+  // A session whose end is not committed still expires. An observer that another voter accepts
+  // opens a new one.
+  std::set<cluster::SessionId> ended;
+  for (const group::ObserverStatus& observer : observers) {
+    if (port_->authenticator_of(group::number(observer.connection)) == nullptr)
+      ended.insert(observer.session);
+    restrict_observer(observer.connection);
+  }
+  for (const auto& [id, session] : map_->sessions) {
+    if (!ended.contains(id) && !removed.contains(cluster::credential_of(session))) continue;
+    group_->request(add_request([](const group::Outcome&) {}),
+                    cluster::EndSession{id, cluster::SessionEnd::kExpired},
+                    common::monotonic_now());
+  }
+  pump();
+}
+
+const char* Voter::refusal_for_forward(uint64_t reply_to, const std::string& pool) {
+  const peer::Authenticator* proofs = port_->authenticator_of(reply_to);
+  if (proofs == nullptr) return "the connection is gone";
+  if (proofs->credential() == nullptr) return nullptr;
+  // An observer of release 0.3.0 cannot prove a key.
+  const bool needs_key =
+      map_->cluster_version >= 4 && port_->local().keyring.mac_keys.contains(pool);
+  const char* why = nullptr;
+  if (!proofs->credential()->has_pool(pool)) {
+    why = "the credential of this observer does not have this pool";
+  } else if (needs_key && !proofs->has_proved_mac_key(pool)) {
+    why = "this observer does not have the mac_key of this pool";
+  }
+  if (why != nullptr) port_->note_refused_forward(reply_to, pool);
+  return why;
+}
 
 std::optional<std::string> Voter::refusal_for_release(const peer::Hello& remote) const {
   const auto why = group_ ? group_->refusal_for(remote.member, remote.program) : std::nullopt;

@@ -34,13 +34,15 @@ namespace quorate::member {
 class Voter final : public ClusterMember {
  public:
   Voter(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
-        const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
-        DataDir found, Upcalls upcalls);
+        const config::ClusterSettings& settings, const peer::Keyring& keyring,
+        std::vector<cluster::DefinePool> seeds, DataDir found, Upcalls upcalls);
   /// Returns an error message for the operator, and closes the member; or returns nullopt.
   /// `descriptor` must be bound to the peer port.
   std::optional<std::string> start(int descriptor);
 
   void define(const std::vector<cluster::DefinePool>& seeds) override { seeds_ = seeds; }
+  /// Also ends the sessions of the observers that this closes, and of removed credentials.
+  void renew_keyring(const peer::Keyring& keyring) override;
   void request(group::Request request, Answer answer) override;
   void found_despite_marks() override { joiner_.ignore_marks(); }
   void on_probe(const group::ProbeResult& result) override;
@@ -50,6 +52,7 @@ class Voter final : public ClusterMember {
   std::shared_ptr<const group::Connectivity> connectivity() const override;
   cluster::SessionId session() const override;
   Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) override;
+  const char* refusal_for_forward(uint64_t reply_to, const std::string& pool) override;
   MemberStatus member_status() const override;
   std::map<std::string, std::string> unreached_members() const override;
   void list_members(std::function<void(MemberTable)> answer) override;
@@ -85,6 +88,7 @@ class Voter final : public ClusterMember {
   void find_moved_members();
 
   // Peers.
+  void restrict_observer(group::ConnectionId connection);
   void answer_question(uint64_t link, const std::string& text,
                        std::function<void(std::string)> answer);
   std::optional<std::string> refusal_for(const peer::Hello& remote) const;

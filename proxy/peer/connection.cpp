@@ -36,17 +36,13 @@ Connection::Connection(Side side, const Local& local, const Nonce& nonce, const 
       spoke_(now) {
   Hello hello = local.hello;
   hello.nonce = nonce;
-  if (side_ == Side::kListener) {
-    listener_hello_ = encode(hello);
-    return;
-  }
-  restricted_ = local.secret.empty() && !local.observer_secret.empty();
+  restricted_ = side_ == Side::kDialer && local.keyring.is_restricted;
   if (restricted_) {
     hello.flags |= kRestrictedFlag;
     hello.nonce = public_key_of(nonce);
   }
-  dialer_hello_ = encode(hello);
-  put(FrameKind::kHello, dialer_hello_, now);
+  own_hello_ = encode(hello);
+  if (side_ == Side::kDialer) put(FrameKind::kHello, own_hello_, now);
 }
 
 void Connection::on_bytes(std::string_view bytes, base::Instant now) {
@@ -91,6 +87,10 @@ std::optional<Frame> Connection::next_frame() {
     if (frame->kind == FrameKind::kRefusal) {
       end("closed by the peer: " + base::printable(frame->payload, kLongestRefusal));
       return std::nullopt;
+    }
+    if (frame->kind == FrameKind::kOffer || frame->kind == FrameKind::kNewKey) {
+      on_rotation(*frame);
+      continue;
     }
     if (frame->kind == FrameKind::kPiece) {
       const PieceReader::Step step = pieces_.add(frame->payload);
@@ -146,19 +146,30 @@ void Connection::on_hello(std::string_view payload, base::Instant now) {
     return;
   }
   if (auto why = problem_with(remote_)) return refuse(std::move(*why), now);
-  (side_ == Side::kListener ? dialer_hello_ : listener_hello_) = payload;
-  secret_ = restricted_ ? local_.observer_secret : local_.secret;
+  const bool dials = side_ == Side::kDialer;
+  authenticator_.emplace(
+      local_.keyring,
+      Authenticator::Handshake{
+          .side = side_,
+          .is_restricted = restricted_,
+          .follows_rotation = (local_.hello.flags & remote_.flags & kRotationFlag) != 0,
+          .nonce = dials ? nonce_ : remote_.nonce,
+          .dialer_hello = dials ? own_hello_ : std::string(payload),
+          .listener_hello = dials ? std::string(payload) : own_hello_});
   state_ = State::kProof;
-  if (side_ == Side::kListener) {
-    put(FrameKind::kHello, listener_hello_, now);
+  if (dials) {
+    put(FrameKind::kProof, authenticator_->dialers_proof(), now);
   } else {
-    put(FrameKind::kProof, proof_of(Side::kDialer), now);
+    put(FrameKind::kHello, own_hello_, now);
   }
 }
 
 void Connection::on_proof(std::string_view payload, base::Instant now) {
-  if (side_ == Side::kListener ? accept_dialer(payload, now) : accept_listener(payload)) {
-    return establish();
+  if (side_ == Side::kDialer) {
+    if (authenticator_->accept_listener(payload)) return establish(now);
+  } else if (const auto answer = authenticator_->accept_dialer(payload)) {
+    put(FrameKind::kProof, *answer, now);
+    return establish(now);
   }
   if (!restricted_) {
     refuse(base::text_of(base::ErrorKind::kSecretsDiffer), now);
@@ -170,47 +181,18 @@ void Connection::on_proof(std::string_view payload, base::Instant now) {
   violation_ = Violation::kSecret;
 }
 
-/// Returns false if the proof is wrong. Otherwise replies with the listener's proof.
-bool Connection::accept_dialer(std::string_view proof, base::Instant now) {
-  if (!same_proof(proof, proof_of(Side::kDialer))) return false;
-  std::string answer;
-  if (restricted_) {
-    if (secret_.empty() || !mix_into_secret(local_.private_key, remote_.nonce)) return false;
-    base::put(answer, public_key_of(local_.private_key));
-  }
-  put(FrameKind::kProof, answer + proof_of(Side::kListener), now);
-  return true;
-}
-
-bool Connection::accept_listener(std::string_view proof) {
-  base::ByteReader reader(proof);
-  if (restricted_) {
-    const auto key = reader.get<Key>();
-    voter_key_ = key_text(key);
-    const bool expected = local_.voter_key.empty() || local_.voter_key == voter_key_;
-    if (reader.failed() || !expected || !mix_into_secret(nonce_, key)) return false;
-  }
-  return same_proof(reader.take(reader.left()), proof_of(Side::kListener));
-}
-
-bool Connection::mix_into_secret(const Key& private_key, const Key& public_key) {
-  const auto shared = shared_value(private_key, public_key);
-  if (shared) secret_ += *shared;
-  return shared.has_value();
-}
-
-void Connection::establish() {
+void Connection::establish(base::Instant now) {
   state_ = State::kEstablished;
   heard_ = read_;
   if (has_tls()) {
     std::swap(frames_, decoder_);  // frames may have arrived together with the proof
-    return frames_.set_limit(kMaxPayloadBytes);
+  } else {
+    sending_.emplace(authenticator_->sending_key());
+    receiving_.emplace(authenticator_->receiving_key());
+    decoder_.set_limit(kRecordBytes + kTagBytes);
   }
-  const Side other = side_ == Side::kDialer ? Side::kListener : Side::kDialer;
-  sending_.emplace(record_key(secret_, side_, dialer_hello_, listener_hello_));
-  receiving_.emplace(record_key(secret_, other, dialer_hello_, listener_hello_));
-  decoder_.set_limit(kRecordBytes + kTagBytes);
   frames_.set_limit(kMaxPayloadBytes);
+  send_rotation(now);
 }
 
 std::optional<std::string> Connection::problem_with_name() const {
@@ -245,12 +227,41 @@ std::optional<std::string> Connection::problem_with(const Hello& remote) const {
   if (peer_is_restricted() && raft::number(remote.member) != 0) {
     return "claims to be a member, but offers only observer_secret";
   }
+  if (peer_is_restricted() && remote.name.find('/') != std::string::npos)
+    return "has a \"/\" in its name";
   if (local_.refusal) return local_.refusal(remote);
   return std::nullopt;
 }
 
-std::string Connection::proof_of(Side side) const {
-  return prove(secret_, side, dialer_hello_, listener_hello_);
+// ---- The rotation of secrets.
+
+void Connection::on_keyring_changed(base::Instant now) {
+  if (!established()) return;
+  if (authenticator_->on_keyring_changed()) return send_rotation(now);
+  const auto& credential = authenticator_->credential();
+  const std::string why = "the secret of this connection has been removed";
+  refuse(credential == nullptr ? why : why + " (credential " + credential->name + ")", now);
+  violation_ = Violation::kSecret;
+}
+
+void Connection::on_rotation(const Frame& frame) {
+  const bool is_offer = frame.kind == FrameKind::kOffer;
+  // Bytes behind a NewKey in its record would still be under the old key.
+  const bool is_valid = is_offer ? authenticator_->on_offer(frame.payload)
+                                 : (has_tls() || frames_.unread().empty()) &&
+                                       authenticator_->on_new_key(frame.payload);
+  if (!is_valid) return end("has changed to a secret that this proxy lacks", Violation::kSecret);
+  if (is_offer) return send_rotation(read_);
+  if (receiving_) receiving_.emplace(authenticator_->receiving_key());
+}
+
+void Connection::send_rotation(base::Instant now) {
+  if (const auto offer = authenticator_->take_offer()) send(FrameKind::kOffer, *offer, now);
+  while (const auto token = authenticator_->take_new_key()) {
+    if (send(FrameKind::kNewKey, *token, now) != SendResult::kQueued) return;
+    close_record();
+    if (sending_) sending_.emplace(authenticator_->sending_key());
+  }
 }
 
 // ---- Sending.

@@ -10,7 +10,7 @@
 //
 // After the handshake, frames travel in authenticated records (seal.h). A dialer that has only
 // observer_secret makes a *restricted* connection: the listener then puts the voter key in front of
-// its proof (voter_key.h).
+// its proof (voter_key.h). The Authenticator makes and checks all proofs.
 //
 // Inside TLS the frames travel without records, and the peer's certificate must name the sender of
 // the hello. The proofs stay. They cover both names, so a third party cannot pass them on.
@@ -32,12 +32,12 @@
 
 #include "backends/tls/certificate.h"
 #include "consensus/base/time.h"
+#include "proxy/peer/authenticator.h"
 #include "proxy/peer/frame.h"
 #include "proxy/peer/hello.h"
 #include "proxy/peer/pieces.h"
 #include "proxy/peer/proof.h"
 #include "proxy/peer/seal.h"
-#include "proxy/peer/voter_key.h"
 
 namespace quorate::peer {
 
@@ -51,12 +51,8 @@ struct Limits {
 
 /// The identity of this side. The object must outlive its connections, and may change meanwhile.
 struct Local {
-  Hello hello;         ///< the nonce is not used
-  std::string secret;  ///< if empty, only peers without a secret are accepted
-  /// An optional second secret. A listener accepts it too; a dialer uses it if `secret` is empty.
-  std::string observer_secret;
-  Key private_key{};      ///< voters_private_key(secret), for a listener with observer_secret
-  std::string voter_key;  ///< the key_text() that a restricted dialer demands; empty accepts any
+  Hello hello;      ///< the nonce is not used
+  Keyring keyring;  ///< after a change, call Connection::on_keyring_changed()
   /// An optional extra check of the peer. Returns the reason for refusing, or nullopt.
   std::function<std::optional<std::string>(const Hello& remote)> refusal;
   /// Only for TLS. Returns the name that the cluster has for a member, or an empty string.
@@ -90,6 +86,8 @@ class Connection {
 
   void on_bytes(std::string_view bytes, base::Instant now);
   void on_time(base::Instant now);
+  /// Tells the peer, or closes the connection if its secret is gone.
+  void on_keyring_changed(base::Instant now);
   base::Instant next_deadline() const;
 
   /// Returns the next frame after the handshake. The payload is valid until the next call.
@@ -105,8 +103,10 @@ class Connection {
   /// Returns why the peer's certificate does not fit its hello, or nullopt. The answer may
   /// change when Local::agreed_name learns a name. REQUIRES: the peer's hello has arrived.
   std::optional<std::string> problem_with_name() const;
-  /// Returns the key that the listener has proved to a restricted dialer, or an empty string.
-  const std::string& voter_key() const { return voter_key_; }
+  /// REQUIRES: the handshake has been completed.
+  const Authenticator& authenticator() const { return *authenticator_; }
+  /// See the method of Authenticator.
+  std::vector<Keyring::VoterKey> take_voter_keys() { return authenticator_->take_voter_keys(); }
 
   /// REQUIRES: established().
   SendResult send(FrameKind kind, std::string_view payload, base::Instant now);
@@ -154,12 +154,10 @@ class Connection {
   void take_turns();
   void on_hello(std::string_view payload, base::Instant now);
   void on_proof(std::string_view payload, base::Instant now);
-  bool accept_dialer(std::string_view proof, base::Instant now);
-  bool accept_listener(std::string_view proof);
-  bool mix_into_secret(const Key& private_key, const Key& public_key);
-  void establish();
+  void establish(base::Instant now);
+  void on_rotation(const Frame& frame);
+  void send_rotation(base::Instant now);
   std::optional<std::string> problem_with(const Hello& remote) const;
-  std::string proof_of(Side side) const;
   void refuse(std::string why, base::Instant now);
   void end(std::string why, Violation violation = Violation::kNone);
 
@@ -170,10 +168,8 @@ class Connection {
   State state_ = State::kHello;
   const Nonce nonce_;
   bool restricted_ = false;
-  std::string secret_;  ///< the secret that this handshake uses
-  std::string voter_key_;
-  std::string dialer_hello_;
-  std::string listener_hello_;
+  std::string own_hello_;
+  std::optional<Authenticator> authenticator_;  ///< from the peer's hello on
   Hello remote_;
   std::optional<std::string> problem_;
   Violation violation_ = Violation::kNone;

@@ -21,6 +21,8 @@ enum class FrameKind : uint8_t {
   kRefusal = 3,        ///< the reason for closing, as text
   kPing = 4,           ///< a keepalive
   kRecord = 5,         ///< carries all frames after the handshake, unless TLS does (seal.h)
+  kOffer = 6,          ///< the secrets that the sender has now (authenticator.h)
+  kNewKey = 7,         ///< the sender's later records have a new key; it ends a record
   kMember = 16,        ///< group messages of voters and learners; may be lost
   kFollow = 17,        ///< group messages between an observer and its voter; never dropped
   kRequest = 18,       ///< JSON: a request to become a member (proxy/member/join/joining.h)

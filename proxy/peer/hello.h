@@ -27,6 +27,8 @@ inline constexpr uint16_t kVersion = 3;
 inline constexpr uint32_t kRestrictedFlag = 1;
 /// A flag: the dialer wants a line for drill messages (proxy/member/peers/drill_links.h).
 inline constexpr uint32_t kDrillLinkFlag = 2;
+/// A flag: the sender may have two secrets, and follows their rotation (authenticator.h).
+inline constexpr uint32_t kRotationFlag = 4;
 inline constexpr size_t kMaxNameBytes = 64;
 inline constexpr size_t kMaxAddressBytes = 512;
 

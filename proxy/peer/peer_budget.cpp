@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/cluster/observers/observer_credential.h"
+
 namespace quorate::peer {
 
 void PeerBudget::set(uint64_t connection, size_t bytes, bool restricted) {
@@ -11,16 +13,25 @@ void PeerBudget::set(uint64_t connection, size_t bytes, bool restricted) {
   holders.sum += bytes;
 }
 
+bool PeerBudget::admit(uint64_t connection, const std::string& credential, size_t credentials) {
+  size_t& own = connections_[credential];
+  if (!cluster::has_room_for_credential(kMaxRestrictedConnections, credentials_.size(), own,
+                                        credentials)) {
+    return false;
+  }
+  ++own;
+  credentials_[connection] = credential;
+  return true;
+}
+
 void PeerBudget::remove(uint64_t connection) {
+  if (const auto node = credentials_.extract(connection)) --connections_.at(node.mapped());
   for (Holders* holders : {&members_, &restricted_}) {
     if (const auto node = holders->bytes.extract(connection)) holders->sum -= node.mapped();
   }
 }
 
 std::optional<uint64_t> PeerBudget::to_close(size_t max_memory) const {
-  if (restricted_.bytes.size() > kMaxRestrictedConnections) {
-    return restricted_.bytes.rbegin()->first;
-  }
   const size_t max = std::min(kMaxHeldBytes, max_memory / 3);
   if (members_.sum + restricted_.sum <= max) return std::nullopt;
   // Close a connection of the group that exceeds its share. So restricted peers cannot displace a

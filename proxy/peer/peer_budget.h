@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 
 #include "proxy/peer/pieces.h"
 
@@ -18,8 +19,10 @@ inline constexpr size_t kMaxRestrictedConnections = 7168;
 class PeerBudget {
  public:
   /// Records a connection's memory use. `restricted` is true if the peer has only observer_secret.
-  /// Newer connections must have higher numbers.
   void set(uint64_t connection, size_t bytes, bool restricted);
+  /// Returns false if the credential, one of `credentials`, has its share of the connections.
+  /// Otherwise counts the connection until remove().
+  bool admit(uint64_t connection, const std::string& credential, size_t credentials);
   void remove(uint64_t connection);
 
   /// Returns the connection that must be closed, or nullopt if no limit is exceeded.
@@ -33,6 +36,8 @@ class PeerBudget {
   };
   Holders members_;
   Holders restricted_;
+  std::map<uint64_t, std::string> credentials_;  ///< by connection
+  std::map<std::string, size_t> connections_;    ///< by credential
 };
 
 }  // namespace quorate::peer

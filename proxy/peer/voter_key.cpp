@@ -2,6 +2,7 @@
 
 #include <openssl/evp.h>
 
+#include <charconv>
 #include <memory>
 
 #include "consensus/base/assert.h"
@@ -59,5 +60,13 @@ std::optional<std::string> shared_value(const Key& private_key, const Key& publi
 }
 
 std::string key_text(const Key& key) { return base::hex_of(key); }
+
+Key key_of_text(std::string_view text) {
+  Key key{};
+  ASSERT(text.size() == 2 * key.size());
+  for (size_t i = 0; i < key.size(); ++i)
+    std::from_chars(text.data() + 2 * i, text.data() + 2 * i + 2, key[i], 16);
+  return key;
+}
 
 }  // namespace quorate::peer

@@ -23,5 +23,7 @@ Key public_key_of(const Key& private_key);
 std::optional<std::string> shared_value(const Key& private_key, const Key& public_key);
 /// Returns 64 hexadecimal digits in lower case, as `voter_key` is written.
 std::string key_text(const Key& key);
+/// REQUIRES: `text` has that form.
+Key key_of_text(std::string_view text);
 
 }  // namespace quorate::peer

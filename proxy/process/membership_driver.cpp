@@ -7,6 +7,7 @@
 #include "proxy/common/background.h"
 #include "proxy/control/inspection/io/search_marks.h"
 #include "proxy/control/plan/seed.h"
+#include "proxy/member/keyring_of.h"
 #include "proxy/member/observer.h"
 #include "proxy/member/random.h"
 #include "proxy/process/listeners.h"
@@ -59,10 +60,12 @@ std::optional<std::string> MembershipDriver::start(member::Upcalls upcalls, bool
     standalone_ = standalone.get();
     membership_ = std::move(standalone);
   } else if (is_observer) {
-    membership_ = std::make_unique<member::Observer>(loop_, buffer_, cluster, upcalls);
+    membership_ = std::make_unique<member::Observer>(loop_, buffer_, cluster,
+                                                     member::keyring_of(settings_), upcalls);
   } else {
     auto local_member = std::make_unique<member::LocalMember>(
-        loop_, buffer_, mailbox_, cluster, [this] { return peer_socket_->copy(); }, upcalls);
+        loop_, buffer_, mailbox_, cluster, member::keyring_of(settings_),
+        [this] { return peer_socket_->copy(); }, upcalls);
     local_member->define(pool_seeds(settings_, topology_));
     if (auto why = local_member->start(succeeds)) return why;
     membership_ = std::move(local_member);

@@ -30,6 +30,7 @@
 #include "proxy/control/rollout/io/rollout_driver.h"
 #include "proxy/control/shards/io/own_writes_reporter.h"
 #include "proxy/exit_code.h"
+#include "proxy/member/keyring_of.h"
 #include "proxy/member/last_map.h"
 #include "proxy/member/random.h"
 #include "proxy/process/config_watcher.h"
@@ -652,6 +653,7 @@ void Process::apply_settings(config::Settings next) {
   membership_.define_pools();
   membership_.get().renew_tls(settings_.cluster.tls);
   publish_plan();
+  membership_.get().renew_keyring(member::keyring_of(settings_));
   health_checker_.on_reload();
 }
 

@@ -20,6 +20,7 @@ namespace {
 Local local_of(uint64_t id) {
   Local local;
   local.hello.member = raft::MemberId{id};
+  local.hello.flags = kRotationFlag;
   local.hello.cluster = "c";
   local.hello.name = "m";
   return local;
@@ -51,7 +52,12 @@ void drain(Connection& to, Seen& seen) {
 
 Seen feed(Side side, bool established, bool hostile, std::string_view bytes, size_t piece) {
   Local own = local_of(1);
-  if (hostile && !established) own.observer_secret = "o";
+  if (hostile && !established) {
+    own.keyring = {.secrets = {"o"}, .is_restricted = true};
+    if (side == Side::kListener) own.keyring.voter_keys = {{}};
+    own.keyring.credentials = {
+        std::make_shared<Keyring::Credential>(Keyring::Credential{{}, {"o"}})};
+  }
   const Local other = local_of(2);
   Connection under_test(side, own, {}, {}, {});
   if (established) {

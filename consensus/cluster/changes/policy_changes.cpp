@@ -8,6 +8,7 @@
 #include "consensus/cluster/changes/change_steps.h"
 #include "consensus/cluster/changes/prefix_lists.h"
 #include "consensus/cluster/changes/rollout.h"
+#include "consensus/cluster/observers/observer_credential.h"
 
 namespace quorate::cluster {
 namespace {
@@ -33,8 +34,9 @@ std::string names_of_sessions(const ClusterMap& map, Matches matches) {
   size_t count = 0;
   for (const auto& [id, session] : map.sessions) {
     if (!matches(session) || ++count > kNamed) continue;
-    names.append(count > 1 ? ", " : "")
-        .append(session.name.empty() ? "session " + std::to_string(number(id)) : session.name);
+    const std::string name =
+        session.name.empty() ? "session " + std::to_string(number(id)) : session.name;
+    names.append(count > 1 ? ", " : "").append(qualified_name(credential_of(session), name));
   }
   return count > kNamed ? names + " and " + std::to_string(count - kNamed) + " more" : names;
 }

@@ -1,8 +1,10 @@
 // The cross-checks of [cluster]: election times, role, initial members, peer port and secrets.
 #include <algorithm>
+#include <set>
 #include <string>
 
 #include "backends/tls/profile.h"
+#include "consensus/cluster/observers/observer_credential.h"
 #include "consensus/raft/configuration.h"
 #include "proxy/config/address.h"
 #include "proxy/config/checks/table_checks.h"
@@ -129,6 +131,34 @@ void check_observer_secret(const ClusterSettings& cluster, const TableFindings& 
   }
 }
 
+void check_second_secret(const ClusterSettings& cluster, const TableFindings& table) {
+  if (!table.are_valid({"secret", "second_secret"}) || cluster.second_secret.empty()) return;
+  if (cluster.secret.empty()) {
+    table.error("second_secret", "second_secret: needs \"secret\" too");
+  } else if (cluster.second_secret == cluster.observer_secret) {
+    table.error("second_secret", "second_secret: must differ from \"observer_secret\"");
+  } else if (cluster.second_secret.size() < kShortestSecret) {
+    table.warning("second_secret", "second_secret: a secret shorter than 16 bytes can be guessed");
+  }
+}
+
+/// `taken` has the secrets of [cluster] and of the credentials before this one.
+void check_credential(const CredentialSettings& credential, const std::set<std::string>& taken,
+                      const TableFindings& table) {
+  for (const std::string key : {"secret", "second_secret"}) {
+    const std::string& secret = key == "secret" ? credential.secret : credential.second_secret;
+    if (!table.are_valid({key})) continue;
+    if (secret.empty()) {
+      if (key == "secret") table.error(key, "secret: cannot be empty");
+    } else if (taken.contains(secret)) {
+      table.error(key,
+                  key + ": must differ from the secrets of [cluster] and of other credentials");
+    } else if (secret.size() < kShortestSecret) {
+      table.warning(key, key + ": a secret shorter than 16 bytes can be guessed");
+    }
+  }
+}
+
 void check_secret(const ClusterSettings& cluster, const TableFindings& table) {
   if (!table.are_valid({"secret", "listen"})) return;
   if (cluster.secret.empty()) {
@@ -198,8 +228,36 @@ void check_cluster(const Settings& settings, const TableFindings& table) {
   check_founders(cluster, table);
   check_port(cluster, table);
   check_secret(cluster, table);
+  check_second_secret(cluster, table);
   check_observer_secret(cluster, table);
   check_certificates_alone(settings, table);
+}
+
+void check_credentials(const Settings& settings, const Locations& locations, Findings& findings) {
+  const ClusterSettings& own = settings.cluster;
+  const bool is_known =
+      TableFindings("cluster", locations, findings).are_valid({"member", "role", "secret"});
+  std::set<std::string> taken{own.secret, own.second_secret, own.observer_secret};
+  size_t count = 0;
+  for (const CredentialSettings& credential : own.credentials) {
+    const std::string path = "observer." + credential.name;
+    const TableFindings table(path, locations, findings);
+    const auto refuse = [&](const std::string& why) {
+      findings.error(locations.of(path, path), "[" + path + "] " + why);
+    };
+    if (is_known && (!own.may_vote() || own.secret.empty())) {
+      return refuse(
+          "is for a voter or a learner with a \"secret\"; an observer sets \"observer_secret\" in "
+          "[cluster]");
+    }
+    if (credential.name == cluster::kSharedCredential) refuse("needs another name");
+    if (++count > cluster::kMaxObserverCredentials) {
+      return refuse("is one too many: at most " + std::to_string(cluster::kMaxObserverCredentials) +
+                    " credentials");
+    }
+    check_credential(credential, taken, table);
+    taken.insert({credential.secret, credential.second_secret});
+  }
 }
 
 }  // namespace quorate::config

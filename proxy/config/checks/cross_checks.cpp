@@ -326,6 +326,7 @@ void run_cross_checks(const Settings& settings, Scope scope, const Locations& lo
   check_memory(settings, locations, findings);
   check_tls(settings, locations, findings);
   check_cluster(settings, TableFindings("cluster", locations, findings));
+  check_credentials(settings, locations, findings);
 }
 
 }  // namespace quorate::config

@@ -36,6 +36,7 @@ void check_rules(const Settings& settings, Scope scope, const PoolSettings& pool
 
 // cluster_checks.cpp
 void check_cluster(const Settings& settings, const TableFindings& table);
+void check_credentials(const Settings& settings, const Locations& locations, Findings& findings);
 
 // tls_checks.cpp
 void check_tls(const Settings& settings, const Locations& locations, Findings& findings);

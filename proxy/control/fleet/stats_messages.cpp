@@ -112,15 +112,20 @@ std::string encode_for_members(FleetStats stats) {
   return encode_stats(std::move(stats));
 }
 
-bool restrict_to_map(StatsReport& report, const cluster::ClusterMap& map) {
-  if (map.find_pool(report.proxy.slow_pool) == nullptr) report.proxy.slow_pool.clear();
-  const auto keep_known = [&map](std::string& bytes) {
+bool restrict_report(StatsReport& report, const cluster::ClusterMap& map,
+                     const cluster::ObserverCredential& credential) {
+  const auto is_foreign = [&](const std::string& pool) {
+    return map.find_pool(pool) == nullptr || !credential.has_pool(pool);
+  };
+  if (is_foreign(report.proxy.slow_pool)) report.proxy.slow_pool.clear();
+  report.proxy.name = cluster::qualified_name(credential.name, report.proxy.name);
+  const auto keep_known = [&](std::string& bytes) {
     auto traffic = decode_traffic(bytes);
     if (!traffic) return false;
-    const auto is_unknown = [&map](const Traffic::Entry& entry) {
+    const auto is_unknown = [&](const Traffic::Entry& entry) {
       const TrafficLabel& key = entry.first;
       const bool has_more = !key.name.empty() || !key.detail.empty() || key.number != 0;
-      return map.find_pool(key.pool) == nullptr || (key.kind == Traffic::Kind::kPool && has_more);
+      return is_foreign(key.pool) || (key.kind == Traffic::Kind::kPool && has_more);
     };
     if (std::erase_if(traffic->entries, is_unknown) != 0) bytes = encode_traffic(*traffic);
     return true;
@@ -128,6 +133,29 @@ bool restrict_to_map(StatsReport& report, const cluster::ClusterMap& map) {
   const cluster::Member* member = map.find_member(report.proxy.name);
   return (member == nullptr || member->role == cluster::MemberRole::kObserver) &&
          keep_known(report.pools) && (!report.details || keep_known(*report.details));
+}
+
+void restrict_answer(FleetStats& fleet, const cluster::ClusterMap& map,
+                     const cluster::ObserverCredential& credential) {
+  std::erase_if(fleet.traffic.entries, [&](const Traffic::Entry& entry) {
+    return entry.first.kind >= Traffic::Kind::kAllKeys || !credential.has_pool(entry.first.pool);
+  });
+  if (credential.name == cluster::kSharedCredential) return;
+  const std::string prefix = cluster::qualified_name(credential.name, "");
+  const auto keep_own = [&]<class Proxy>(std::vector<Proxy>& proxies) {
+    std::erase_if(proxies, [&](const Proxy& one) {
+      return !one.name.starts_with(prefix) && map.find_member(one.name) == nullptr;
+    });
+    for (Proxy& one : proxies) {
+      if (one.name.starts_with(prefix)) one.name.erase(0, prefix.size());
+    }
+    std::ranges::sort(proxies, {}, &Proxy::name);
+  };
+  keep_own(fleet.proxies);
+  keep_own(fleet.missing);
+  for (ProxyStats& proxy : fleet.proxies) {
+    if (!credential.has_pool(proxy.slow_pool)) proxy.slow_pool.clear();
+  }
 }
 
 }  // namespace quorate::control

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"
+#include "consensus/cluster/observers/observer_credential.h"
 #include "proxy/control/fleet/fleet_stats.h"
 
 namespace quorate::control {
@@ -81,8 +82,14 @@ std::optional<Traffic> decode_traffic(std::string_view bytes);
 
 /// Like encode_stats(), but keeps only the pools if all would be too large for Raft's links.
 std::string encode_for_members(FleetStats stats);
-/// Removes the pools that the map lacks from the report of an observer without the cluster's
-/// secret. Returns false if the report is malformed, or has a member's name.
-bool restrict_to_map(StatsReport& report, const cluster::ClusterMap& map);
+/// Removes the pools that the map or the credential lacks from the report of a restricted observer,
+/// and puts the credential into its name. Returns false if the report is malformed, or has a
+/// member's name.
+bool restrict_report(StatsReport& report, const cluster::ClusterMap& map,
+                     const cluster::ObserverCredential& credential);
+/// Leaves what a restricted observer may read: the pools of its credential without their keys, the
+/// members, and the observers of its credential under their own names.
+void restrict_answer(FleetStats& fleet, const cluster::ClusterMap& map,
+                     const cluster::ObserverCredential& credential);
 
 }  // namespace quorate::control

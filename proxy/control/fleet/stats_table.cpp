@@ -90,7 +90,7 @@ void StatsTable::name_missing(FleetStats& fleet, const cluster::ClusterMap& map,
   };
   // A founder that has never run has only its address.
   for (const auto& [id, one] : map.members) expect(one.name.empty() ? one.address : one.name);
-  for (const auto& [id, session] : map.sessions) expect(session.name);
+  for (const auto& [id, session] : map.sessions) expect(cluster::qualified_name(session));
   for (const auto& [name, when] : last_counted_) expect(name);
   for (const ProxyStats& proxy : fleet.proxies) {
     reasons.erase(proxy.name);

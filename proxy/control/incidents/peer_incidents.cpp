@@ -46,6 +46,11 @@ bool is_explained(const group::IncidentSummary& theirs, const std::vector<Findin
   });
 }
 
+/// A voter puts the credential in front of an observer's name, and the observer does not know it.
+bool is_own_name(const Situation& situation, std::string_view name) {
+  return name.substr(name.find('/') + 1) == situation.cluster.self;
+}
+
 /// Returns true if it has added a finding.
 bool assess_proxy(const Situation& situation, const std::string& name,
                   const group::HealthSummary& health, std::vector<Finding>& findings) {
@@ -55,7 +60,7 @@ bool assess_proxy(const Situation& situation, const std::string& name,
     return one.incident.member == name && one.incident.kind != IncidentKind::kLinkDown &&
            one.incident.kind != IncidentKind::kPoolMissing;
   });
-  if (theirs == health.incidents.end() || name == situation.cluster.self || is_told) return false;
+  if (theirs == health.incidents.end() || is_own_name(situation, name) || is_told) return false;
   const std::string subject = theirs->pool.empty() ? "" : "reports that " + theirs->pool + " ";
   findings.push_back({{.kind = IncidentKind::kProxyImpaired,
                        .member = from_peer(name),
@@ -138,7 +143,7 @@ class FleetComparison {
     // Observers notice a fault late, so they are asked only about pools that no member serves.
     for (const auto& [id, state] : situation_.cluster.connectivity.members) {
       for (const group::ObserverHealth& observer : state.observers) {
-        if (!is_comparable && observer.name != situation_.cluster.self &&
+        if (!is_comparable && !is_own_name(situation_, observer.name) &&
             has_pools(observer.health) && serves_all(observer.health)) {
           return Better{from_peer(observer.name) + " serves everything"};
         }

@@ -126,6 +126,7 @@ void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
   }
   const Taken taken = take_frames(id);
   if (taken.forwards && upcalls_.after_forwards) upcalls_.after_forwards();
+  if (PeerLink* open = learns_voter_keys_ ? links_.find(id) : nullptr) follow_voter_keys(*open);
   PeerLink* still = links_.find(id);
   if (still != nullptr) {
     still->write();
@@ -149,21 +150,8 @@ void PeerPort::keep_budget(const PeerLink& link) {
   while (!timer_.is_closed()) {
     const auto id = budget_.to_close(upcalls_.max_memory());
     if (!id) return;
-    expel(*links_.find(*id), "limit", "peers hold too much memory or too many connections");
+    expel(*links_.find(*id), "limit", "peers hold too much memory");
   }
-}
-
-bool PeerPort::is_restricted(uint64_t id) const {
-  const PeerLink* link = links_.find(id);
-  return link == nullptr || !link->was_established() || link->connection()->peer_is_restricted();
-}
-
-void PeerPort::note_refused_order(uint64_t id) {
-  const PeerLink* link = links_.find(id);
-  if (link == nullptr) return;
-  refusals_.add(
-      "order", link->address(),
-      link->connection()->remote().name + " has only observer_secret and requested a change");
 }
 
 PeerPort::Taken PeerPort::take_frames(uint64_t id) {
@@ -188,10 +176,10 @@ PeerPort::Taken PeerPort::take_frames(uint64_t id) {
 
 void PeerPort::on_established(PeerLink& link) {
   const peer::Hello& remote = link.connection()->remote();
-  if (local_.voter_key.empty() && !link.connection()->voter_key().empty()) {
-    local_.voter_key = link.connection()->voter_key();
-    common::log_warn("no voter_key is set: the key of the first voter is trusted until a restart",
-                     {{"address", link.address()}, {"voter_key", local_.voter_key}});
+  if (const auto& credential = link.connection()->authenticator().credential();
+      credential &&
+      !budget_.admit(link.id(), credential->name, local_.keyring.credentials.size())) {
+    return expel(link, "limit", "credential " + credential->name + " has too many connections");
   }
   if (link.is_drill_link()) {
     drill_links_.on_established(link);

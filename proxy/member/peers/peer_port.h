@@ -90,6 +90,8 @@ class PeerPort final : private io::Stream::Listener {
   const peer::Local& local() const { return local_; }
   /// Gives new connections another profile. A port keeps its TLS, or its lack of TLS, for good.
   void renew_tls(const tls::Choice& choice);
+  /// Gives all connections other secrets, and closes those that have none of them.
+  void renew_keyring(peer::Keyring keyring);
   PeerOutbox& outbox() { return outbox_; }
   const PeerOutbox& outbox() const { return outbox_; }
 
@@ -97,6 +99,10 @@ class PeerPort final : private io::Stream::Listener {
   bool is_restricted(uint64_t id) const;
   /// Counts and logs that the peer on this connection requested a change without permission.
   void note_refused_order(uint64_t id);
+  /// The same for a forward to a pool that the peer may not use.
+  void note_refused_forward(uint64_t id, const std::string& pool);
+  /// Returns what the peer has proved, or nullptr if the connection is gone.
+  const peer::Authenticator* authenticator_of(uint64_t id) const;
   /// Returns the hello of a peer whose certificate has proved its name, or nullptr without TLS.
   const peer::Hello* certified_hello(uint64_t id) const;
   const common::Refusals& refusals() const { return refusals_; }
@@ -153,6 +159,9 @@ class PeerPort final : private io::Stream::Listener {
   Taken take_frames(uint64_t id);
   bool dispatch(PeerLink& link, peer::Frame& frame);
   void on_established(PeerLink& link);
+  void follow_voter_keys(PeerLink& link);
+  void review_keyring();
+  void note_refused(uint64_t id, const std::string& what);
   std::optional<StatsPeer> stats_peer_of(const PeerLink& link) const;
   PeerFault fault_on(const PeerLink& link) const;
   bool survives_faults(PeerLink& link);
@@ -170,6 +179,8 @@ class PeerPort final : private io::Stream::Listener {
   uv_loop_t* loop_;
   io::ReadBuffer& buffer_;
   peer::Local local_;
+  /// True for a restricted observer without voter_key: it trusts the keys of its voter.
+  bool learns_voter_keys_ = local_.keyring.is_restricted && local_.keyring.voter_keys.empty();
   Upcalls upcalls_;
   tls::Choice tls_;
   io::Dialer dialer_;

@@ -17,7 +17,7 @@ std::optional<StatsPeer> PeerPort::stats_peer_of(const PeerLink& link) const {
   StatsPeer other{.link = link.id(),
                   .name = remote.name,
                   .role = StatsPeer::Role::kMember,
-                  .is_restricted = link.connection()->peer_is_restricted()};
+                  .credential = link.connection()->authenticator().credential()};
   if (link.is_observer()) {
     other.role = StatsPeer::Role::kObserver;
   } else if (link.purpose() == Purpose::kVoter) {

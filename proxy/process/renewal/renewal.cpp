@@ -19,9 +19,10 @@ namespace {
 
 /// Any string may come from a file. But an address, for example, moves keys when it changes.
 bool is_credential(std::string_view path) {
-  constexpr std::array kKeys{"user",          "password",          "users",
-                             "sentinel_user", "sentinel_password", "encrypt_keys",
-                             "mac_key",       "operators",         "token"};
+  constexpr std::array kKeys{
+      "user",    "password",  "users",  "sentinel_user", "sentinel_password", "encrypt_keys",
+      "mac_key", "operators", "secret", "second_secret", "observer_secret",   "voter_key",
+      "token"};
   return path.starts_with("tls.") ||
          std::ranges::count(kKeys, path.substr(path.rfind('.') + 1)) != 0;
 }

@@ -46,6 +46,10 @@ std::string Forwards::not_yet() { return encode_outcome(End::kNotOwner, "0:0"); 
 
 std::string Forwards::no_room() { return encode_outcome(End::kNotDelivered, kNoRoom); }
 
+std::string Forwards::forbidden(std::string_view why) {
+  return encode_outcome(End::kFailed, "-NOPERM " + std::string(why) + "\r\n");
+}
+
 std::string Forwards::too_long() {
   return encode_outcome(End::kUnknown,
                         "-INDETERMINATE executed, but the reply is too long to be passed on\r\n");

@@ -37,6 +37,8 @@ class Forwards {
   static std::string not_yet();
   /// Returns the encoded outcome of a forward whose owner is reachable but has no room now.
   static std::string no_room();
+  /// Returns the encoded outcome of a forward that its sender has no right to.
+  static std::string forbidden(std::string_view why);
   /// Returns the encoded outcome of a command that ran, but whose reply is too long to send back.
   static std::string too_long();
   /// Returns what replaces an `outcome` for whose reply max_memory has no room.

@@ -44,7 +44,10 @@ class Member:
         text = "".join(f"{key} = {toml(value)}\n" for key, value in top.items())
         text += f'[admin]\nlisten = "{self.admin}"\n'
         text += "".join(f"{key} = {toml(value)}\n" for key, value in self.test.admin_keys.items()) + "[cluster]\n"
-        text += "".join(f"{key} = {toml(value)}\n" for key, value in self.cluster.items() if value is not None)
+        own = {**self.cluster, "credentials": None}
+        text += "".join(f"{key} = {toml(value)}\n" for key, value in own.items() if value is not None)
+        for name, settings in self.cluster.get("credentials", {}).items():
+            text += f"[observer.{name}]\n" + "".join(f"{key} = {toml(value)}\n" for key, value in settings.items())
         for profile, settings in self.tls.items():
             text += f"[tls.{profile}]\n" + "".join(f"{key} = {toml(value)}\n" for key, value in settings.items())
         for pool, settings in self.pools.items():

@@ -106,6 +106,14 @@ class Peer:
             if one.startswith(bytes([kind]) + prefix):
                 return one[1:]
 
+    def ask_time(self):
+        """Returns False if the connection has ended."""
+        try:
+            self.send(ASK_TIME, bytes(8))
+            return bool(self.receive(TIME))
+        except (OSError, struct.error):
+            return False
+
     def wait_for_end(self):
         try:
             self.file.read()

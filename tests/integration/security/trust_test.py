@@ -11,18 +11,11 @@ from harness.fakes import FakeRedis
 from harness.peer import FOLLOW, FORWARD, FORWARD_REPLY, MEMBER, PIECE, REQUEST, RESPONSE, Peer, frame
 from harness.quorum import QuorumTest
 from harness.resp import Resp
-from security.peer_sessions import OBSERVER_SECRET, RESTRICTED, change, open_session, refused
+from security.peer_sessions import OBSERVER_SECRET, RESTRICTED, change, forged_forward, open_session, refused
 
 
 def request_vote(term):
     return struct.pack("<BBQQQB", 1, 3, term, 0, 0, 1)
-
-
-def forged_forward(name, key):
-    """Returns a one-command transaction for session 1, with the highest possible slot term."""
-    header = struct.pack("<IIIIHQQI", 0, 0, 1, 1, 0, 1, (1 << 48) - 1, 99)
-    words = b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in (b"N2", name, key))
-    return header + struct.pack("<BBHIIIB", 1, 4, 0, 2, 0, 0, 0) + words
 
 
 class Frames(QuorumTest):

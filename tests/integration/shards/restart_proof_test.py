@@ -171,7 +171,7 @@ class MoreRestarts(SequenceTest):
     def test_a_running_observer_takes_part_in_the_proof(self):
         self.found_pool(SNAPSHOTS)
         pool = {"consistency": "all", "backends": [[one.address for one in self.servers]]}
-        observer = self.join("o", self.members, pool, role="observer", session_expiry="1h")
+        observer = self.join("o", self.members, pool, role="observer", session_expiry="60s")
         self.through(observer, "SET", "k1", "later")
         self.down(is_clean=True)
         self.up()

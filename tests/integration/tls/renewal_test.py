@@ -145,10 +145,10 @@ class Renewal(ClusterTest):
         return {"peers": self.profile}
 
     @slow
-    def test_the_peer_port_takes_a_new_certificate_and_reports_a_new_secret(self):
+    def test_the_peer_port_takes_a_new_certificate_and_reports_an_empty_secret(self):
         self.mount(self.ca.issue("a"), secret=SECRET)
         (member,) = self.found("a", {"backends": [self.redis().address]}, tls="peers", secret=self.file("secret"))
-        self.mount(self.ca.issue("second", names=("a", member.peer.split(":")[0])), secret=SECRET + "2")
+        self.mount(self.ca.issue("second", names=("a", member.peer.split(":")[0])), secret="")
         wait_until(lambda: self.name_at(member.peer) == "second", "the renewal")
         self.assertIn("cluster.secret changes only at a restart", member.cli("status").stdout)
 

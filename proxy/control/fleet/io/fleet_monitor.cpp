@@ -131,21 +131,24 @@ void FleetMonitor::on_observer_message(const member::StatsPeer& from, StatsMessa
   if (auto* report = std::get_if<StatsReport>(&message)) {
     const bool has_details = report->details.has_value();
     report->proxy.name = base::printable(from.name, from.name.size());
-    if (from.is_restricted && !restrict_to_map(*report, topology_.map())) return;
+    if (from.credential && !restrict_report(*report, topology_.map(), *from.credential)) return;
     table_.on_report(from.link, std::move(*report), common::monotonic_now());
     const auto count = static_cast<uint32_t>(std::max<size_t>(table_.observers(), 1));
     if (has_details) membership_->send_stats(from.link, encode_stats(ObserverCount{count}));
   } else if (const auto* question = std::get_if<StatsQuestion>(&message)) {
-    const std::pair key(*question, from.is_restricted);
+    const std::pair key(*question, from.credential ? from.credential->name : std::string());
     if (answered_bytes_ >= kMaxAnsweredBytes) return;
     if (given_answers_.size() >= kMaxDifferentAnswers && !given_answers_.contains(key)) return;
     std::string& answer = given_answers_[key];
-    if (answer.empty())
-      answer = encode_stats(StatsAnswer{*question, answer_to(*question, !from.is_restricted)});
+    if (answer.empty()) answer = encode_stats(StatsAnswer{*question, answer_to(*question, from)});
     answered_bytes_ += answer.size();
     if (question->topic == StatsQuestion::Topic::kFleet) {
       renew_differences();
-      const std::string differences = encode_stats(differences_);
+      PoolDifferences shown = differences_;
+      std::erase_if(shown.pools, [&from](const PoolDifferences::Entry& one) {
+        return from.credential && !from.credential->has_pool(one.pool);
+      });
+      const std::string differences = encode_stats(std::move(shown));
       answered_bytes_ += differences.size();
       membership_->send_stats(from.link, differences);
     }
@@ -176,10 +179,23 @@ std::string FleetMonitor::answer_to(const StatsQuestion& question, bool with_key
   if (question.topic == StatsQuestion::Topic::kServer)
     return servers_.json(topology_.plan(), question.pool, question.backend);
   if (question.topic == StatsQuestion::Topic::kWorkload) return with_keys ? workload_.encode() : "";
-  FleetStats whole = sum_;
-  auto& entries = whole.traffic.entries;
-  if (!with_keys) entries.erase(entries.lower_bound({Traffic::Kind::kAllKeys}), entries.end());
-  return encode_stats(std::move(whole));
+  return encode_stats(sum_);
+}
+
+/// An observer that gets no answer shows what it knows itself.
+std::string FleetMonitor::answer_to(const StatsQuestion& question, const member::StatsPeer& asker) {
+  if (!asker.credential) return answer_to(question, true);
+  const cluster::ObserverCredential& credential = *asker.credential;
+  if (question.topic == StatsQuestion::Topic::kFleet) {
+    FleetStats part = sum_;
+    restrict_answer(part, topology_.map(), credential);
+    return encode_stats(std::move(part));
+  }
+  const auto is_own = [&](const auto& one) { return credential.has_pool(one.second.spec.name); };
+  const bool may_read = question.topic == StatsQuestion::Topic::kServer
+                            ? credential.has_pool(question.pool)
+                            : std::ranges::all_of(topology_.map().pools, is_own);
+  return may_read ? answer_to(question, false) : "";
 }
 
 // ---- Readers.

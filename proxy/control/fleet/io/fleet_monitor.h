@@ -77,6 +77,7 @@ class FleetMonitor final : public Component {
   void on_observer_message(const member::StatsPeer& from, StatsMessage message);
   void on_voter_message(StatsMessage message);
   std::string answer_to(const StatsQuestion& question, bool with_keys);
+  std::string answer_to(const StatsQuestion& question, const member::StatsPeer& asker);
 
   const relay::ProcessFacts& facts_;
   const Topology& topology_;
@@ -94,8 +95,8 @@ class FleetMonitor final : public Component {
   ServerPoller servers_;
   PoolDifferences differences_;
   bool is_comparison_due_ = false;
-  /// The encoded answers of this second, by question and by whether the asker is restricted.
-  std::map<std::pair<StatsQuestion, bool>, std::string> given_answers_;
+  /// The encoded answers of this second, by question and by the asker's credential.
+  std::map<std::pair<StatsQuestion, std::string>, std::string> given_answers_;
   size_t answered_bytes_ = 0;  ///< in this second
 
   // Only of an observer.

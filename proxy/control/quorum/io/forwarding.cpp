@@ -125,12 +125,31 @@ bool Forwarding::on_request(uint64_t reply_to, std::string_view bytes, member::P
     reply(forward->header, reply_to, redis::Forwards::not_delivered());
     return true;
   }
+  if (forward->is_restricted) {
+    if (auto refusal = refusal_for_observer(*forward)) {
+      reply(forward->header, reply_to, std::move(*refusal));
+      return true;
+    }
+  }
   if (membership_ != nullptr && !membership_->forwarder().takes_replies(reply_to)) {
     reply(forward->header, reply_to, redis::Forwards::no_room());
     return true;
   }
   const auto workers = static_cast<uint32_t>(workers_.size());
   return put(relay::worker_of(forward->header.slot, workers), std::move(*forward));
+}
+
+/// Returns the outcome for a restricted observer that may not use the pool, or nullopt.
+std::optional<std::string> Forwarding::refusal_for_observer(const relay::Forward& forward) {
+  if (membership_ == nullptr) return redis::Forwards::not_delivered();
+  const auto map = membership_->map();
+  const auto pool = map->pools.find(forward.header.pool);
+  // The workers may learn of a new pool before they get this forward.
+  if (pool == map->pools.end()) return redis::Forwards::not_yet();
+  const char* why =
+      membership_->forwarder().refusal_for_forward(forward.reply_to, pool->second.spec.name);
+  if (why == nullptr) return std::nullopt;
+  return redis::Forwards::forbidden(why);
 }
 
 bool Forwarding::on_reply(raft::MemberId from, std::string_view bytes, member::Pieces more) {

@@ -56,6 +56,7 @@ class Forwarding {
   void give_back(const relay::Forward& forward, std::string why);
   bool put(uint32_t worker, relay::Forward forward);
   /// Reserves room for a reply to a worker of this process, or replaces the reply by an error.
+  std::optional<std::string> refusal_for_observer(const relay::Forward& forward);
   void admit_reply(relay::Forward& forward);
 
   const Workers& workers_;

@@ -137,7 +137,7 @@ void WorkloadMonitor::on_report(const member::StatsPeer& from, const WorkloadRep
   auto decoded = decode_workload(report.workload);
   if (!decoded) return;
   for (auto& [name, pool] : decoded->pools) {
-    if (!has_pool(name)) continue;
+    if (!has_pool(name) || (from.credential && !from.credential->has_pool(name))) continue;
     if (is_of_observer) pool.watched_ms = 0;  // it would never expire
     if (!report.is_sum) {
       add_news(name, pool, is_of_observer);

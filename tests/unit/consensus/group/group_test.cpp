@@ -345,60 +345,29 @@ TEST_CASE("a member gets its session back from an observer that has copied its n
   CHECK(alone.group.map().sessions.at(alone.group.session()).member == kSelf);
 }
 
-TEST_CASE("a restricted observer that has proved its name opens no session under another") {
-  ObserverRights rights;
-  rights.restrict(kLine, "web-1");
-  const auto open = [](const char* name) {
-    cluster::OpenSession session{.nonce = {1, 1}};
-    session.name = name;
-    return Request(session);
+TEST_CASE("a silent observer's session ends after a minute, whatever it has asked for") {
+  Alone alone;
+  alone.ask(cluster::OpenSession{.nonce = {2, 2}, .ttl_ms = 24 * 3600 * 1000});
+  alone.pass(59s);
+  CHECK(alone.group.map().find_session({2, 2}) != nullptr);
+  alone.pass(2s);
+  CHECK(alone.group.map().find_session({2, 2}) == nullptr);
+}
+
+TEST_CASE("a restricted observer must subscribe first, and is known by its credential") {
+  Alone alone;
+  const Restriction shop{
+      std::make_shared<cluster::ObserverCredential>(cluster::ObserverCredential{"shop"})};
+  alone.group.on_observer_connected(kLine, {}, alone.now);
+  alone.group.restrict_observer(kLine, shop);
+  const auto send = [&](const ObserverMessage& message) {
+    return alone.group.on_observer_message(kLine, encode(message), alone.now);
   };
-  CHECK(rights.judge(kLine, open("web-2"), {}, {}));
-  CHECK_FALSE(rights.judge(kLine, open("web-1"), {}, {}));
-}
-
-TEST_CASE("a restricted observer notes the key policies of its own session only") {
-  cluster::ClusterMap map;
-  map.sessions[SessionId{1}] = {.id = SessionId{1}, .nonce = {1, 1}, .member = kSelf};
-  map.sessions[SessionId{2}] = {.id = SessionId{2}, .nonce = {2, 2}};
-  map.sessions[SessionId{3}] = {.id = SessionId{3}, .nonce = {3, 3}};
-  ObserverRights rights;
-  rights.restrict(kLine);
-  const auto may_note = [&](uint32_t session) {
-    return !rights.judge(kLine, Request(cluster::NotePolicies{SessionId{session}}), map, {});
-  };
-  CHECK_FALSE(may_note(1));
-  CHECK_FALSE(may_note(4));
-  CHECK(may_note(2));
-  CHECK_FALSE(may_note(3));
-}
-
-TEST_CASE("a restricted observer puts no words of its own into the status of other proxies") {
-  const HealthSummary health{{"made up"}, {{"made up", true, "what", "why", "remove member a"}}};
-  ObserverRights rights;
-  CHECK(rights.filter(kLine, health, {}) == health);
-  rights.restrict(kLine);
-  const HealthSummary filtered = rights.filter(kLine, health, {});
-  CHECK(filtered.pools.empty());
-  REQUIRE(filtered.incidents.size() == 1);
-  CHECK(filtered.incidents[0].pool.empty());
-  CHECK(filtered.incidents[0].what == "refuses commands");
-  CHECK(filtered.incidents[0].next == "run `quorate status`");
-}
-
-TEST_CASE("restricted observers open sessions at a bounded rate, and leave room for members") {
-  ObserverRights rights;
-  rights.restrict(kLine);
-  cluster::ClusterMap map;
-  const Request open = cluster::OpenSession{.nonce = {1, 1}};
-  for (size_t i = 0; i < ObserverRights::kSessionsPerSecond; ++i) {
-    CHECK_FALSE(rights.judge(kLine, open, map, {}));
-  }
-  CHECK(rights.judge(kLine, open, map, {}));
-  CHECK_FALSE(rights.judge(kLine, open, map, Instant(1s)));
-  for (uint32_t id = 1; id <= ObserverRights::kMaxObserverSessions; ++id)
-    map.sessions[SessionId{id}] = {};
-  CHECK(rights.judge(kLine, open, map, Instant(2s)));
+  CHECK_FALSE(send(HealthSummary{}));
+  Subscribe subscribe;
+  subscribe.name = "web";
+  REQUIRE(send(subscribe));
+  CHECK(alone.group.status().observers.at(0).name == "shop/web");
 }
 
 TEST_CASE("a new member follows a leader whose term has jumped often, but no absurd one") {

@@ -14,6 +14,7 @@ TEST_CASE("what is printed loads to the same settings, and prints the same again
   for (int i = 0; i < test::effort(500); ++i) {
     Settings settings = random_settings(random);
     settings.cluster.secret.clear();
+    settings.cluster.second_secret.clear();
     settings.cluster.observer_secret.clear();
     for (PoolSettings& pool : settings.pools) {
       pool.password.clear();

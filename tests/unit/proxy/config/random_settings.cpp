@@ -277,6 +277,8 @@ ClusterSettings Draw::cluster() {
   if (cluster.secret.empty() || cluster.secret == cluster.observer_secret) {
     cluster.observer_secret.clear();
   }
+  if (cluster.secret.empty() || cluster.second_secret == cluster.observer_secret)
+    cluster.second_secret.clear();
   if (cluster.name.empty()) cluster.name = "quorate";
   cluster.election_timeout = std::max(cluster.election_timeout, 3 * cluster.heartbeat_interval);
   if (coin()) {

@@ -79,7 +79,8 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 5);
   CHECK(keys_of<OperatorSettings>().size() == 3);
-  CHECK(keys_of<ClusterSettings>().size() == 19);
+  CHECK(keys_of<ClusterSettings>().size() == 20);
+  CHECK(keys_of<CredentialSettings>().size() == 3);
   CHECK(keys_of<PoolSettings>().size() == 86);
   CHECK(keys_of<RuleSettings>().size() == 3);
   CHECK(keys_of<BackendSettings>().size() == 11);
@@ -113,7 +114,8 @@ TEST_CASE("what cannot change in a process is its number of workers and its plac
   each_key<BackendSettings>(note);
   CHECK(restarted == std::set<std::string_view>{"workers"});
   for (const auto& key : keys_of<ClusterSettings>()) {
-    const bool may_change = key.name == "moving_slots" || key.name.starts_with("probe_");
+    const bool may_change =
+        key.name == "moving_slots" || key.name == "voter_key" || key.traits.secret;
     CHECK((key.traits.reload == Reload::kRestart) == !may_change);
     CHECK(key.traits.fixed_because.empty() == may_change);
   }
@@ -134,9 +136,9 @@ TEST_CASE("passwords, users' hashes, keys and the cluster's secret are secret, a
   each_key_of_every_table([&](const auto& key, const auto&) {
     if (key.traits.secret) secret.insert(key.name);
   });
-  CHECK(secret == std::set<std::string_view>{"password", "users", "secret", "observer_secret",
-                                             "sentinel_password", "key_password", "rename_commands",
-                                             "encrypt_keys", "mac_key"});
+  CHECK(secret == std::set<std::string_view>{"password", "users", "secret", "second_secret",
+                                             "observer_secret", "sentinel_password", "key_password",
+                                             "rename_commands", "encrypt_keys", "mac_key"});
 }
 
 TEST_CASE("another program's word leads to a key that exists") {

@@ -11,17 +11,21 @@ std::string record_from(Connection& from, std::string_view payload) {
   return Pair::take(from, 1000);
 }
 
+constexpr const char* kOfObservers = "for observers";
+
 Local voter_with(const std::string& secret) {
   Local local = member_options(1, secret);
-  local.observer_secret = "for observers";
-  local.private_key = voters_private_key(secret);
+  const Key key = voters_private_key(secret);
+  local.keyring.voter_keys = {{public_key_of(key), key}};
+  local.keyring.credentials = {
+      std::make_shared<Keyring::Credential>(Keyring::Credential{{}, {kOfObservers}})};
   return local;
 }
 
 Local observer_of(const Local& voter) {
-  Local local = member_options(0, "");
-  local.observer_secret = voter.observer_secret;
-  local.voter_key = key_text(public_key_of(voter.private_key));
+  Local local = member_options(0, kOfObservers);
+  local.keyring.is_restricted = true;
+  local.keyring.voter_keys = {{voter.keyring.voter_keys[0].public_key}};
   return local;
 }
 
@@ -75,8 +79,8 @@ TEST_CASE("observer_secret makes a restricted connection") {
   // Another observer on the path knows the secret and both hellos. That is not enough.
   Hello listeners = voter.hello;
   listeners.nonce = nonce(2);
-  Seal guessed(record_key(voter.observer_secret, Side::kListener, encode(pair.listener.remote()),
-                          encode(listeners)));
+  Seal guessed(
+      record_key(kOfObservers, Side::kListener, encode(pair.listener.remote()), encode(listeners)));
   pair.dialer.on_bytes(guessed.close(encode_frame(FrameKind::kFollow, "x")), {});
   CHECK_FALSE(pair.dialer.next_frame());
   CHECK(pair.dialer.over());
@@ -86,16 +90,16 @@ TEST_CASE("a holder of observer_secret cannot pose as a voter") {
   Local listener = voter_with("for voters");
   Local dialer = observer_of(listener);
   SUBCASE("with a member's number") { dialer.hello.member = raft::MemberId{2}; }
-  SUBCASE("by offering it as the secret") { dialer.secret = dialer.observer_secret; }
+  SUBCASE("by offering it as the secret") { dialer.keyring.is_restricted = false; }
   SUBCASE("to an observer") { listener = voter_with("a guess"); }
   SUBCASE("nor can anybody use an observer_secret that is not set") {
-    listener.observer_secret = dialer.observer_secret = "";
-    dialer.hello.flags = kRestrictedFlag;
+    listener.keyring.credentials.clear();
+    dialer.keyring.secrets = {""};
   }
   Pair pair(dialer, listener);
   pair.settle();
   CHECK(pair.dialer.over());
-  CHECK((pair.listener.over() || listener.secret == "a guess"));
+  CHECK((pair.listener.over() || listener.keyring.secrets[0] == "a guess"));
 }
 
 }  // namespace quorate::peer

@@ -21,7 +21,7 @@ inline Local member_options(uint64_t id, std::string secret = "a secret of some 
   local.hello.cluster = "shop";
   local.hello.name = "m" + std::to_string(id);
   local.hello.address = "127.0.0.1:7000";
-  local.secret = std::move(secret);
+  local.keyring.secrets = {std::move(secret)};
   return local;
 }
 
@@ -35,8 +35,8 @@ inline Nonce nonce(uint8_t seed) {
 inline Seal dialers_seal(Local dialer, Local listener) {
   dialer.hello.nonce = nonce(1);
   listener.hello.nonce = nonce(2);
-  return Seal(
-      record_key(dialer.secret, Side::kDialer, encode(dialer.hello), encode(listener.hello)));
+  return Seal(record_key(dialer.keyring.secrets[0], Side::kDialer, encode(dialer.hello),
+                         encode(listener.hello)));
 }
 
 class Pair {
@@ -53,6 +53,12 @@ class Pair {
   void settle(size_t piece = 1 << 20) {
     while (move(dialer, listener, piece) || move(listener, dialer, piece)) {
     }
+  }
+
+  /// Gives one side other secrets, as a reload does.
+  void renew(Side side, Keyring keyring) {
+    (side == Side::kDialer ? dialer_local_ : listener_local_).keyring = std::move(keyring);
+    (side == Side::kDialer ? dialer : listener).on_keyring_changed(now);
   }
 
   static std::string take(Connection& from, size_t max) {

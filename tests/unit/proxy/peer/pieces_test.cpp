@@ -140,8 +140,9 @@ TEST_CASE("beyond the budget the largest holder is closed, a restricted one befo
   CHECK(budget.to_close() == 1U);
   budget.set(1, 0, false);
   CHECK_FALSE(budget.to_close());
-  for (uint64_t id = 1; id <= kMaxRestrictedConnections; ++id) budget.set(10 + id, 0, true);
-  CHECK(budget.to_close() == 10 + kMaxRestrictedConnections);
+  for (uint64_t id = 1; id <= kMaxRestrictedConnections; ++id)
+    REQUIRE(budget.admit(10 + id, "", 1));
+  CHECK_FALSE(budget.admit(5, "", 1));
 }
 
 TEST_CASE("a message is whole with its last piece, whatever comes on other lanes meanwhile") {

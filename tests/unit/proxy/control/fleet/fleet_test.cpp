@@ -62,7 +62,7 @@ TEST_CASE(
   FleetStats stats;
   stats.traffic.entries[{Traffic::Kind::kPool, "p"}] = {};
   StatsReport invented{{.name = "x", .slow_pool = "p"}, encode_traffic(stats.traffic)};
-  REQUIRE(restrict_to_map(invented, cluster::ClusterMap()));
+  REQUIRE(restrict_report(invented, cluster::ClusterMap(), {}));
   CHECK(invented.proxy.slow_pool.empty());
   CHECK(decode_traffic(invented.pools)->entries.empty());
 
