@@ -61,7 +61,7 @@ spec:
           secret:
             secretName: quorate-cluster
             items:  # not `secret`, which would let this pod change the cluster
-              - {key: observer-secret, path: observer-secret}
+              - {key: observer-secret, path: observer-secret}  # with sidecar.credentials: `key: observer.NAME`
               - {key: sidecar-user, path: sidecar-user}
               - {key: sidecar-password, path: sidecar-password}
               - {key: mac-key, path: mac-key}

@@ -39,11 +39,12 @@ auth:
   existingSecret: ""
   # A Secret with the keys `secret`, `observer-secret`, `server-password` and `mac-key`, each from
   # `--from-literal=KEY=$(openssl rand -base64 32)`, so without a newline.
-  # Their values must never change. "" = the chart generates them.
+  # "" = the chart generates them. `mac-key` belongs to the stored data; docs/operating/secrets.md rotates the others.
   # The chart's Redis servers also need `other-server-password`, `sidecar-password` and `other-sidecar-password`,
   # and two names that begin with "sidecar-": `sidecar-user` and `other-sidecar-user`.
-  # docs/operating/secrets.md tells how to rotate the servers' passwords.
   existingClusterSecret: ""
+  # The proxies also accept the key `second-secret` of that Secret, for a rotation of `secret`. It may be empty.
+  secondSecret: false
   # A Secret with the key `token`, with which the servers' agents drain their servers. "" = the chart generates one.
   existingAgentSecret: ""
 
@@ -176,6 +177,11 @@ sidecar:
   # They log in at the servers with `sidecar-user` and `sidecar-password`, and else with `server-password`.
   # null = true, but false with existingServers, or if the release's sidecars have `server-password` already.
   ownLogin: null
+  # One for each application, so that you can expel it alone: {shop: {pools: [main]}}. Its secret is the key
+  # `observer.shop` of the cluster's Secret. `second-observer.shop` must exist too, and is empty between rotations.
+  credentials: {}
+  # The proxies accept `observer-secret`, which has all pools. Set it to false when each sidecar has a credential.
+  sharedSecret: true
 
 # Both need the Prometheus Operator.
 metrics:

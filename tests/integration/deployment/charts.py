@@ -186,7 +186,7 @@ class ChartTest(PackageTest):
             self.writer.errors.clear()
         self.assertNotRegex(self.nodes.logs(), REPORTS)
 
-    def start_sidecars(self):
+    def start_sidecars(self, secret_key="observer-secret"):
         """Returns the names of their pods."""
 
         def ready():
@@ -194,7 +194,7 @@ class ChartTest(PackageTest):
                 name for name, pod in self.nodes.pods.copy().items() if name.startswith("application") and pod.is_ready
             ]
 
-        self.api.create(*manifests(read(FOLDER, "sidecar.yaml")))
+        self.api.create(*manifests(read(FOLDER, "sidecar.yaml").replace("key: observer-secret", f"key: {secret_key}")))
         self.wait(lambda: len(ready()) == 2, "the sidecars")
         return ready()
 

@@ -24,6 +24,7 @@ VARIANTS = [
     "shards=1,consistency=none,auth.enabled=false,servers.persistence.enabled=false,networkPolicy.enabled=false",
     "consistency=async,replicasPerShard=2,proxies.count=5,pool.rule[0].prefix=a:,pool.rule[0].consistency=all",
     "consistency=quorum,quorumServers=5,pool.sweep_rate=5000000,auth.existingSecret=a,auth.existingClusterSecret=b",
+    "auth.secondSecret=true,sidecar.sharedSecret=false,sidecar.credentials.shop.pools={main}",
     "consistency=byzantine,tls.enabled=true,tls.certManager.issuerRef.name=company,service.sentinel=true",
     "protocol=memcached,auth.enabled=true,tls.enabled=true,upgrade.allowKeyLoss=true",
     "existingServers.backends[0]={a:6379,b:6379},existingServers.passwordSecret=a,existingServers.caSecret=b",
@@ -95,6 +96,20 @@ class Manifests(ChartTest):
             self.assertFalse(found["apply"] & {"observer-secret", "password", "token"})
 
     @slow
+    def test_a_credential_and_a_second_secret_restart_no_pod(self):
+        plain = self.render("shards=1")
+        more = self.render(
+            "shards=1,auth.secondSecret=true,sidecar.sharedSecret=false,sidecar.credentials.a.pools={main}"
+        )
+        self.assertEqual(*([one for one in objects if one["kind"] == "StatefulSet"] for objects in (plain, more)))
+        named = {(one["kind"], one["metadata"]["name"]): one.get("data") for one in more}
+        self.assertRegex(named["ConfigMap", "shop-quorate"]["quorate.toml"], r"(?s)\nsecond_secret.*\[observer.a\]")
+        self.assertNotIn("observer_secret", named["ConfigMap", "shop-quorate"]["quorate.toml"])
+        self.assertNotIn("[observer.", named["ConfigMap", "shop-quorate-sidecar"]["quorate.toml"])
+        secret = named["Secret", "shop-quorate-cluster"]
+        self.assertEqual([bool(secret[key]) for key in ("observer.a", "second-observer.a", "second-secret")], [1, 0, 0])
+
+    @slow
     def test_the_api_server_and_the_program_accept_each_variant(self):
         api = ControlPlane(self)
         certificate = Authority(self.folder).issue(
@@ -110,6 +125,8 @@ class Manifests(ChartTest):
             files[name] = self.write(name, base64.b64encode(os.urandom(32)).decode())
         for name in "sidecar-user", "sidecar-password":
             files[name] = self.write(name, name)
+        for name in "second-secret", "observer.shop", "second-observer.shop":
+            files[name] = self.write(name, base64.b64encode(os.urandom(32)).decode())
         for one in {str(one): one for values in VARIANTS for one in self.render(values)}.values():
             self.assertEqual(api.create(one, "dryRun=All"), "")
             for text in (text for name, text in one.get("data", {}).items() if name.endswith(".toml")):

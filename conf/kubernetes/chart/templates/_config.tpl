@@ -62,8 +62,13 @@ voter_key = {{ quote . }}
 {{- else }}
 secret = "${file:/run/secrets/quorate/secret}"
 {{- end }}
+{{- if and (eq $role "proxy") .Values.auth.secondSecret }}
+second_secret = "${file:/run/secrets/cluster/second-secret}"
+{{- end }}
 {{- if $serves }}
+{{- if or (eq $role "sidecar") (ne (toString .Values.sidecar.sharedSecret) "false") }}
 observer_secret = "${file:/run/secrets/quorate/observer-secret}"
+{{- end }}
 {{- else }}
 member = "{{ $name }}-{{ $role }}"
 session = false
@@ -94,6 +99,14 @@ ca = "/run/secrets/quorate/server-ca.crt"
 {{- $existing := .Values.existingServers }}
 {{- $mode := include "quorate.consistency" . }}
 {{- $isRedis := eq .Values.protocol "redis" }}
+
+{{- range $name, $credential := eq $role "proxy" | ternary .Values.sidecar.credentials dict }}
+
+[observer.{{ $name }}]
+secret = "${file:/run/secrets/cluster/observer.{{ $name }}{{ "}" }}"
+second_secret = "${file:/run/secrets/cluster/second-observer.{{ $name }}{{ "}" }}"
+pools = {{ include "quorate.toml" $credential.pools }}
+{{- end }}
 
 {{- $nodes := $existing.backends }}
 {{- range $set := include "quorate.serverSets" . | fromYamlArray }}

@@ -70,7 +70,7 @@ spec:
       labels:
         {{- merge (fromYaml $selector) .Values.proxies.podLabels | toYaml | nindent 8 }}
       annotations:
-        {{- merge (dict "checksum/config" (include "quorate.processConfig" (list . "proxy") | sha256sum)) .Values.proxies.podAnnotations | toYaml | nindent 8 }}
+        {{- merge (dict "checksum/config" (regexReplaceAll "\n(second|observer)_secret = .*" (include "quorate.processConfig" (list . "proxy")) "" | sha256sum)) .Values.proxies.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "quorate.podSettings" (list . .Values.proxies) | nindent 6 }}
       {{- include "quorate.spread" (list . $selector) | nindent 6 }}
@@ -99,8 +99,12 @@ spec:
             failureThreshold: 6
           volumeMounts:
             {{- include "quorate.proxyMounts" . | nindent 12 }}
+            - {name: cluster-secret, mountPath: /run/secrets/cluster, readOnly: true}
             - {name: data, mountPath: /var/lib/quorate}
       volumes:
+        # All keys are mounted, so a new credential or a second secret restarts no pod.
+        - name: cluster-secret
+          secret: {secretName: {{ include "quorate.clusterSecret" . }}, defaultMode: 288}
         {{- include "quorate.proxyVolumes" (list . "proxy") | nindent 8 }}
   {{- include "quorate.volumeClaim" .Values.proxies.persistence | nindent 2 }}
 {{- include "quorate.disruptionBudget" (list . "" "proxy" $selector) }}
