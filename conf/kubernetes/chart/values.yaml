@@ -178,7 +178,7 @@ sidecar:
   # null = true, but false with existingServers, or if the release's sidecars have `server-password` already.
   ownLogin: null
   # One for each application, so that you can expel it alone: {shop: {pools: [main]}}. Its secret is the key
-  # `observer.shop` of the cluster's Secret. `second-observer.shop` must exist too, and is empty between rotations.
+  # `observer.shop` of the cluster's Secret. `second-observer.shop` must exist too, for rotations. It may be empty.
   credentials: {}
   # The proxies accept `observer-secret`, which has all pools. Set it to false when each sidecar has a credential.
   sharedSecret: true

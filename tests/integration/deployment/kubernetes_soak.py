@@ -307,7 +307,7 @@ class Secrets(ChartTest):
         old, new = (stored["secret"].decode(), stored["observer.shop"].decode()), ("n" * 32, "m" * 32)
         set_secrets(old, new)
         set_secrets(new, old, *sidecars)
-        set_secrets(new, ("", ""))
+        set_secrets(new, new)
         self.check_keys()
         self.check_sidecars(sidecars)
         self.assertNotIn("has been removed", self.nodes.log("quorate-0.quorate"))

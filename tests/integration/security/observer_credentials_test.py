@@ -141,7 +141,7 @@ class Expulsion(CredentialTest):
         voter.cluster["max_cluster_version"] = None
         voter.write_config()
         voter.start()
-        wait_until(lambda: "blog/old" in voter.cli("member", "list").stdout, "the list to name the credential")
+        wait_until(lambda: "blog/old" in voter.cli("member", "list").stderr, "the list to name the credential")
         self.assertFalse(voter.has_newest_version())
         self.reload(voter, credentials={})
         wait_until(voter.has_newest_version, "the version to rise", 30)

@@ -150,7 +150,7 @@ class Renewal(ClusterTest):
         (member,) = self.found("a", {"backends": [self.redis().address]}, tls="peers", secret=self.file("secret"))
         self.mount(self.ca.issue("second", names=("a", member.peer.split(":")[0])), secret="")
         wait_until(lambda: self.name_at(member.peer) == "second", "the renewal")
-        self.assertIn("cluster.secret changes only at a restart", member.cli("status").stdout)
+        self.assertIn("it is empty", member.cli("status").stdout)
 
 
 if __name__ == "__main__":
