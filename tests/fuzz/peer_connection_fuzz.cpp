@@ -20,7 +20,6 @@ namespace {
 Local local_of(uint64_t id) {
   Local local;
   local.hello.member = raft::MemberId{id};
-  local.hello.flags = kRotationFlag;
   local.hello.cluster = "c";
   local.hello.name = "m";
   return local;
@@ -52,6 +51,8 @@ void drain(Connection& to, Seen& seen) {
 
 Seen feed(Side side, bool established, bool hostile, std::string_view bytes, size_t piece) {
   Local own = local_of(1);
+  // A NewKey must end its record, so later its effect would depend on the split.
+  if (!established) own.hello.flags = kRotationFlag;
   if (hostile && !established) {
     own.keyring = {.secrets = {"o"}, .is_restricted = true};
     if (side == Side::kListener) own.keyring.voter_keys = {{}};
