@@ -179,6 +179,7 @@ sidecar:
   ownLogin: null
   # One for each application, so that you can expel it alone: {shop: {pools: [main]}}. Its secret is the key
   # `observer.shop` of the cluster's Secret. `second-observer.shop` must exist too, for rotations. It may be empty.
+  # `enabled: false` removes a credential; with --reuse-values, `null` does not.
   credentials: {}
   # The proxies accept `observer-secret`, which has all pools. Set it to false when each sidecar has a credential.
   sharedSecret: true

@@ -312,7 +312,7 @@ class Secrets(ChartTest):
         self.check_sidecars(sidecars)
         self.assertNotIn("has been removed", self.nodes.log("quorate-0.quorate"))
 
-        self.upgrade("sidecar.credentials.shop=null")
+        self.upgrade("sidecar.credentials.shop.enabled=false")
         self.wait(lambda: not observers(), "the sidecars to be expelled")
         self.assertEqual(self.nodes.files_of({"secret": {"name": "quorate-cluster"}})["secret"].decode(), new[0])
         self.check_keys()

@@ -101,11 +101,13 @@ ca = "/run/secrets/quorate/server-ca.crt"
 {{- $isRedis := eq .Values.protocol "redis" }}
 
 {{- range $name, $credential := eq $role "proxy" | ternary .Values.sidecar.credentials dict }}
+{{- if ne (toString $credential.enabled) "false" }}
 
 [observer.{{ $name }}]
 secret = "${file:/run/secrets/cluster/observer.{{ $name }}{{ "}" }}"
 second_secret = "${file:/run/secrets/cluster/second-observer.{{ $name }}{{ "}" }}"
 pools = {{ include "quorate.toml" $credential.pools }}
+{{- end }}
 {{- end }}
 
 {{- $nodes := $existing.backends }}

@@ -6,7 +6,9 @@
 {{- if not .Values.auth.existingClusterSecret }}
 {{- $_ := set $secrets "-cluster" (concat (list "secret" "second-secret" "observer-secret" "mac-key") (include "quorate.loginKeys" . | splitList " ")) }}
 {{- range $name, $credential := .Values.sidecar.credentials }}
+{{- if ne (toString $credential.enabled) "false" }}
 {{- $_ = set $secrets "-cluster" (concat (get $secrets "-cluster") (list (print "observer." $name) (print "second-observer." $name))) }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- if and (include "quorate.agentSecret" .) (not .Values.auth.existingAgentSecret) }}
