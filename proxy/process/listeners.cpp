@@ -139,6 +139,8 @@ std::optional<std::string> Listeners::open(const config::PoolSettings& pool,
       return common::cannot_listen(spec, EMFILE);
     }
   }
+  if (bound.socket->descriptors().size() < workers)
+    bound.queues = std::make_shared<worker::AcceptQueues>(workers);
   // abandon() would reset the clients that a replacement has taken, so it listens in commit().
   if (is_held_back_ || bound.socket->is_replacement()) return std::nullopt;
   const int error = bound.socket->listen(bound.backlog);
@@ -206,6 +208,7 @@ std::vector<worker::ListenerConfig> Listeners::take_orders(const relay::ServingP
                       .is_load_balancer = bound.is_load_balancer,
                       .is_sentinel_port = bound.is_sentinel_port});
     if (bound.copies.empty()) continue;
+    orders.back().queues = bound.queues;
     for (common::Descriptor& copy : std::exchange(bound.copies[worker], {}))
       orders.back().descriptors.push_back(copy.release());
   }

@@ -46,6 +46,7 @@ class Listeners {
     bool is_sentinel_port = false;
     /// By worker, of a new socket, until take_orders().
     std::vector<std::vector<common::Descriptor>> copies{};
+    std::shared_ptr<worker::AcceptQueues> queues{};  ///< with `copies`, if workers share a socket
   };
 
   explicit Listeners(common::ListeningSockets& sockets) : sockets_(sockets) {}

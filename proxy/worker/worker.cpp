@@ -331,16 +331,13 @@ void Worker::report_recorded(uint64_t drill, std::function<void(relay::RecordedP
 
 // --- clients ---
 
-void Worker::accept(ListenHandle& listener) {
-  io::Stream* stream = listener.config.is_tcp ? io::Stream::tcp(&loop_, client_side_, buffer_)
-                                              : io::Stream::pipe(&loop_, client_side_, buffer_);
-  if (uv_accept(&listener.stream, stream->handle()) != 0) return stream->close();
+void Worker::accept(io::Stream& stream, const ListenHandle& listener) {
   facts_.connections_received.fetch_add(1, std::memory_order_relaxed);
-  if (listener.config.is_load_balancer && listener.config.is_load_balancer(stream->peer_ip()))
-    return read_proxy_header(*stream, listener);
+  if (listener.config.is_load_balancer && listener.config.is_load_balancer(stream.peer_ip()))
+    return read_proxy_header(stream, listener);
   if (listener.config.tls)
-    return shake_hands(*stream, {*core_.pools[listener.config.pool].plan, listener});
-  Session* session = admit(*stream, listener.config.pool, listener.address);
+    return shake_hands(stream, {*core_.pools[listener.config.pool].plan, listener});
+  Session* session = admit(stream, listener.config.pool, listener.address);
   if (session != nullptr && listener.config.is_sentinel_port) session->limit_to_sentinel();
 }
 

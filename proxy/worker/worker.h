@@ -190,7 +190,7 @@ class Worker {
   void keep_memory_bound();
   void arm_timer();
 
-  void accept(ListenHandle& listener);
+  void accept(io::Stream& stream, const ListenHandle& listener);
   void read_proxy_header(io::Stream& stream, const ListenHandle& listener);
   void shake_hands(io::Stream& stream, Arrival arrival);
   /// Returns nullptr if a reload has removed the pool since the client has arrived.
@@ -240,7 +240,10 @@ class Worker {
   const std::unique_ptr<Dialects> dialects_;
   FactsPublisher publisher_{core_.pools, core_.clients, facts_};
   WorkerFaults faults_{&loop_, core_};
-  WorkerListeners listeners_{&loop_, core_.clients, [this](ListenHandle& one) { accept(one); }};
+  WorkerListeners listeners_{
+      &loop_,        number_,
+      client_side_,  buffer_,
+      core_.clients, [this](io::Stream& stream, const ListenHandle& one) { accept(stream, one); }};
   io::TlsAcceptor handshakes_{&loop_, tls::Party::kClient, {}};
   io::ProxyHeaderReader proxy_headers_{&loop_, client_side_};
   common::Refusals refused_headers_{"PROXY protocol failed", {"header"}};

@@ -7,14 +7,17 @@
 #include <uv.h>
 
 #include <functional>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "backends/io/stream.h"
 #include "backends/io/tls_acceptor.h"
 #include "backends/tls/choice.h"
 #include "consensus/cluster/topology.h"
 #include "proxy/relay/clients/clients.h"
+#include "proxy/worker/accept_queues.h"
 
 namespace quorate::worker {
 
@@ -33,7 +36,11 @@ struct ListenerConfig {
   IsLoadBalancer is_load_balancer{};
   bool is_sentinel_port = false;
   std::vector<int> descriptors{};  ///< only in the first config for a key; the worker owns them
+  /// With `descriptors`, if the workers share the socket. Each worker then has one descriptor.
+  std::shared_ptr<AcceptQueues> queues{};
 };
+
+class WorkerListeners;
 
 struct ListenHandle {
   union {
@@ -41,15 +48,20 @@ struct ListenHandle {
     uv_tcp_t tcp;
     uv_pipe_t pipe;
   };
-  const std::function<void(ListenHandle&)>* on_connection;
-  ListenerConfig config;       ///< the newest; its `descriptors` are not used
+  WorkerListeners* owner;
+  ListenerConfig config;       ///< the newest; its `descriptors` and `queues` are not used
   const std::string* address;  ///< lives as long as a session points to it
+  std::shared_ptr<AcceptQueues> queues;
+  uv_async_t* on_queued = nullptr;  ///< only with `queues`; freed by its close callback
 };
 
 class WorkerListeners {
  public:
-  WorkerListeners(uv_loop_t* loop, relay::Clients& clients,
-                  std::function<void(ListenHandle&)> on_connection);
+  using OnConnection = std::function<void(io::Stream&, const ListenHandle&)>;
+
+  /// The streams of new connections get `reader` and `buffer`.
+  WorkerListeners(uv_loop_t* loop, uint32_t worker, io::Stream::Listener& reader,
+                  io::ReadBuffer& buffer, relay::Clients& clients, OnConnection on_connection);
 
   /// Listens on exactly the addresses of `configs`. The handle of an address that stays is kept.
   void set(const std::vector<ListenerConfig>& configs);
@@ -62,11 +74,19 @@ class WorkerListeners {
 
  private:
   void open(const ListenerConfig& config, int descriptor);
+  void close(ListenHandle& handle);
+  io::Stream* new_stream(const ListenHandle& handle);
+  void accept(ListenHandle& handle);
+  /// Serves the connections that other workers have accepted for this one.
+  void take_queued(ListenHandle& handle);
   void forget_unused_addresses();
 
   uv_loop_t* loop_;
+  const uint32_t worker_;
+  io::Stream::Listener& reader_;
+  io::ReadBuffer& buffer_;
   relay::Clients& clients_;
-  const std::function<void(ListenHandle&)> on_connection_;
+  const OnConnection on_connection_;
   std::vector<ListenHandle*> handles_;  // freed by their close callbacks
   std::set<std::string> addresses_;
   bool is_closed_ = false;
