@@ -33,6 +33,12 @@ Link& Backend::main_link(Flavor flavor, uint32_t place, UserId user) {
   return *link;
 }
 
+[[gnu::noinline]] Link* Backend::plain_link_beside_large_reads(Flavor flavor, uint32_t place,
+                                                               std::string_view request) {
+  Link* link = plain_link(flavor, place);
+  return link != nullptr && large_reads_.reply_size(flavor, request) == 0 ? link : nullptr;
+}
+
 Link* Backend::take(LinkKind kind, Flavor flavor, UserId user, base::Instant now) {
   Lendable& lendable = links_of(flavor).of(kind);
   auto& free = lendable.free;
@@ -63,8 +69,9 @@ Link* Backend::take(LinkKind kind, Flavor flavor, UserId user, base::Instant now
   return link;
 }
 
-void Backend::give_back(Link& link) {
+void Backend::give_back(Link& link, base::Instant now) {
   link.owner = {};
+  link.times.given_back = now;
   links_of(link.flavor()).of(link.kind()).free.push_back(&link);
 }
 

@@ -27,6 +27,7 @@
 #include "backends/link/counters.h"
 #include "backends/link/greeting.h"
 #include "backends/link/injected_fault.h"
+#include "backends/link/large_reads.h"
 #include "backends/link/link.h"
 #include "backends/link/pool_limits.h"
 #include "consensus/base/random.h"
@@ -184,7 +185,7 @@ class Backend {
   /// Returns a free side or pinned link, which may be closed. Returns nullptr if all links are lent
   /// or in backoff. The link is open for another user only if no further link should be opened.
   Link* take(LinkKind kind, Flavor flavor, UserId user, base::Instant now);
-  void give_back(Link& link);
+  void give_back(Link& link, base::Instant now);
   /// Returns true if a link of this kind is not lent. That link may be in backoff.
   bool has_free(LinkKind kind, Flavor flavor) const;
 
@@ -215,14 +216,30 @@ class Backend {
 
   /// Returns false if the backend is unavailable or paused, has retiring links, lacks_copies(), or
   /// has a request_fault().
-  bool is_undisturbed() const { return (flags_ & ~kSeparatesUsers) == 0; }
+  bool is_undisturbed() const { return (flags_ & ~(kSeparatesUsers | kHasLargeReads)) == 0; }
   /// The fast path of main_link(). Returns nullptr if the link does not exist yet, or if the
   /// backend separates users, or is not is_undisturbed().
   Link* plain_link(Flavor flavor, uint32_t place) {
-    const auto& main = links_of(flavor).main;
-    if (flags_ != 0 || place_of(place) >= main.size()) [[unlikely]]
+    if ((flags_ & ~kHasLargeReads) != 0) [[unlikely]]
       return nullptr;
-    return main[place_of(place)].get();
+    return existing_main_link(flavor, place);
+  }
+  /// Like the function above, but also returns nullptr if `request` is one of the large_reads().
+  [[gnu::always_inline]] Link* plain_link(Flavor flavor, uint32_t place, std::string_view request) {
+    if (flags_ != 0) [[unlikely]]
+      return plain_link_beside_large_reads(flavor, place, request);
+    return existing_main_link(flavor, place);
+  }
+
+  const LargeReads& large_reads() const { return large_reads_; }
+  /// Notes the size of the reply to a read.
+  void note_reply_size(Flavor flavor, std::string_view request, size_t size, base::Instant now) {
+    large_reads_.on_reply(flavor, request, size, now);
+    set(kHasLargeReads, !large_reads_.empty());
+  }
+  void expire_large_reads(base::Instant now) {
+    large_reads_.expire(now);
+    set(kHasLargeReads, !large_reads_.empty());
   }
 
   /// Records that `link` failed to connect or broke before its first use. The backend is down if no
@@ -333,6 +350,7 @@ class Backend {
   static constexpr uint16_t kBackedUp = 128;
   static constexpr uint16_t kSeparatesUsers = 256;
   static constexpr uint16_t kLacksCopies = 512;
+  static constexpr uint16_t kHasLargeReads = 1024;
   void set(uint16_t flags, bool on) {
     flags_ = static_cast<uint16_t>(on ? flags_ | flags : flags_ & ~flags);
   }
@@ -341,6 +359,14 @@ class Backend {
     if (link == nullptr) link = std::make_unique<Link>(number_, flavor, kind);
     return *link;
   }
+  [[gnu::always_inline]] Link* existing_main_link(Flavor flavor, uint32_t place) {
+    const auto& main = links_of(flavor).main;
+    if (place_of(place) >= main.size()) [[unlikely]]
+      return nullptr;
+    return main[place_of(place)].get();
+  }
+  [[gnu::cold]] Link* plain_link_beside_large_reads(Flavor flavor, uint32_t place,
+                                                    std::string_view request);
   uint32_t place_of(uint32_t place) const {
     return limits_.connections == 1 ? 0 : place % limits_.connections;
   }
@@ -371,6 +397,7 @@ class Backend {
   base::Instant retry_at_{};
   base::Instant next_lateness_report_{};
   InjectedFault request_fault_;
+  LargeReads large_reads_;
 };
 
 }  // namespace quorate::link

@@ -92,6 +92,7 @@ struct LinkTimes {
   base::Instant last_received{};  ///< the server sent bytes, or reading resumed
   base::Instant progress{};    ///< a piece of a large reply arrived, or a lent link's client read
   base::Instant pinged{};      ///< the last PING of the proxy was sent
+  base::Instant given_back{};  ///< a lent link became free
   base::Instant not_before{};  ///< the end of the backoff; no command reopens the link earlier
 };
 

@@ -129,9 +129,7 @@ DispatchResult BinaryDialect::filter(Session& session, const char* frame,
 
 DispatchResult BinaryDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
   link::Link* link = nullptr;
-  const auto use =
-      request_.size > limits::kReadBytes ? relay::use_for_large(request_.size) : relay::Use::kAny;
-  const auto pick = relay_.links.pick(session, backend, use, link);
+  const auto pick = relay_.links.pick_for(session, backend, {frame, request_.size}, link);
   if (pick.result == relay::Pick::kWait) return pick.wait;
   if (pick.result == relay::Pick::kUnavailable) return refuse(session, backend);
   const std::string_view bytes = forwarded_form(frame);

@@ -34,8 +34,9 @@ DispatchResult MetaCommands::send(Session& session, const wire::TextRequest& req
   link::Backend& backend = relay_.backends.for_client_key(session, request.key());
   if (runs_value_as_commands(session, request, backend)) return replies_.finish(session, "ERROR");
   link::Link* link = nullptr;
-  const auto use = request.has_foreign_flag ? relay::Use::kLarge : relay::Use::kAny;
-  const auto pick = relay_.links.pick(session, backend, use, link);
+  const auto pick = request.has_foreign_flag
+                        ? relay_.links.pick(session, backend, relay::Use::kLarge, link)
+                        : relay_.links.pick_for(session, backend, {frame, request.line_size}, link);
   if (pick.result == relay::Pick::kWait) return pick.wait;
   if (pick.result == relay::Pick::kUnavailable) return replies_.refuse(session, backend, false);
   if (request.has_foreign_flag) link->sync.ran_unknown = true;

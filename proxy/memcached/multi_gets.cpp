@@ -51,8 +51,10 @@ DispatchResult MultiGets::send(Session& session, std::string_view head,
   for (size_t i = 0; i < part_count_; ++i) {
     Part& part = parts_[i];
     part.line.append("\r\n");
-    const auto use = part_count_ == 1 ? relay::Use::kAny : relay::Use::kShared;
-    const auto pick = relay_.links.pick(session, *part.backend, use, part.link);
+    const auto pick =
+        part_count_ == 1
+            ? relay_.links.pick_for(session, *part.backend, part.line, part.link)
+            : relay_.links.pick(session, *part.backend, relay::Use::kShared, part.link);
     if (pick.result == relay::Pick::kWait) return pick.wait;
     if (pick.result == relay::Pick::kUnavailable)
       return replies_.refuse(session, *part.backend, false);

@@ -33,7 +33,7 @@ RedisDialect::RedisDialect(Core& relay)
   if (key != 0 && form.is_known && *request_.arguments[key].data() != '~') [[likely]] {
     link::Backend& backend =
         relay_.backends.for_only_key(relay_.pools[session.pool], request_.arguments[key]);
-    link::Link* link = backend.plain_link(session.flavor, session.id.place);
+    link::Link* link = backend.plain_link(session.flavor, session.id.place, raw);
     if (link != nullptr && link->takes_commands() && link->redis.database == session.database)
         [[likely]] {
       if (id == wire::RedisCommand::kGet) [[likely]] {

@@ -22,9 +22,7 @@ const link::Link& likely_link(const Session& session, link::Backend& backend) {
 }  // namespace
 
 DispatchResult Forwarder::send(const Command& command, link::Backend& backend) {
-  const size_t size = command.raw.size();
-  return send_on(command, backend,
-                 size > limits::kReadBytes ? relay::use_for_large(size) : Use::kAny);
+  return send_on(command, backend, relay::Links::use_for(command.session, backend, command.raw));
 }
 
 DispatchResult Forwarder::send_on(const Command& command, link::Backend& backend, Use use) {

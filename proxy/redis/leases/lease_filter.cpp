@@ -162,9 +162,8 @@ DispatchResult LeaseFilter::send(const Command& command, LeaseClass kind,
 DispatchResult LeaseFilter::forward(const Command& command, LeaseClass kind,
                                     link::Backend& backend) {
   Session& session = command.session;
-  const size_t size = command.raw.size();
   link::Link* link = nullptr;
-  const Use use = size > limits::kReadBytes ? relay::use_for_large(size) : Use::kAny;
+  const Use use = relay::Links::use_for(session, backend, command.raw);
   if (const Stop stop = databases_.pick(session, backend, use, link)) return *stop;
 
   const wire::CommandForm form = command.form();

@@ -97,8 +97,9 @@ void Delivery::deliver_large(Link& link, Pending& pending, Session& session,
                              const ReplyPiece& piece) {
   if (piece.first) {
     output_.tracer().recover_front(session, link);
-    note_large_reply(session, link.framer.announced() != SIZE_MAX ? link.framer.announced()
-                                                                  : limits::kHeldReplyBytes);
+    note_large_reply(
+        link, session,
+        link.framer.announced() != SIZE_MAX ? link.framer.announced() : limits::kHeldReplyBytes);
     const bool is_too_large = link.framer.announced() > limits::kHeldReplyBytes;
     if (!link.is_lent() && ((is_too_large && links_.retry_on_side(link, pending, session)) ||
                             postpone(link, pending, session))) {
@@ -164,11 +165,13 @@ bool Delivery::postpone(Link& link, const Pending& pending, Session& session) {
 
 bool Delivery::postpone_whole(Link& link, const Pending& pending, Session& session, size_t size) {
   if (size <= limits::kReadBytes / 2) --session.bulky;
+  links_.note_reply_size(link, size);
   // One read from the socket may contain a whole large reply.
   return size > limits::kReadBytes && !link.is_lent() && postpone(link, pending, session);
 }
 
-void Delivery::note_large_reply(Session& session, uint64_t size) {
+void Delivery::note_large_reply(Link& link, Session& session, uint64_t size) {
+  links_.note_reply_size(link, size);
   session.bulky = kBulkyFor;
   output_.note_large_value(session, size);
 }

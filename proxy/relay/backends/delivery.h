@@ -3,7 +3,8 @@
 // A large reply streams on a lent link, at the speed of its client. On a main link, other clients
 // would have to wait for that client. So a large reply to a read is dropped there, and the read is
 // repeated on a side link, which the session then prefers for a while. A reply whose request cannot
-// be repeated is buffered.
+// be repeated is buffered. The next time, any session sends that read on a side link at once
+// (backends/link/large_reads.h).
 #pragma once
 
 #include <cstdint>
@@ -68,8 +69,9 @@ class Delivery : DeliveryDependencies {
   /// Counts the link's oldest request as answered, and removes it. The link may be closed
   /// afterwards.
   void finish_request(link::Link& link);
-  /// Makes the session prefer a side link and a smaller window, after a reply of `size` bytes.
-  void note_large_reply(Session& session, uint64_t size);
+  /// Makes the session prefer a side link and a smaller window, after a reply of `size` bytes to
+  /// the link's oldest request.
+  void note_large_reply(link::Link& link, Session& session, uint64_t size);
   /// Sends one window of postponed reads, if they are next and the client has made room.
   void retry_postponed(Session& session);
 

@@ -12,6 +12,7 @@ using link::PendingKind;
 
 namespace {
 
+constexpr base::Duration kLentLinkIdleTimeout = std::chrono::seconds(30);
 /// The longest time that a lent link may stand still while other clients need it.
 constexpr base::Duration kStallWhenNeeded = std::chrono::seconds(2);
 /// The replies of a link that no other client needs are buffered after this time. The link may
@@ -84,10 +85,16 @@ void LentLinks::release_if_idle(Session& session, Link& lent) {
   }
   lent.trim();
   sync_markers_.on_given_back(lent);
-  backend.give_back(lent);
+  backend.give_back(lent, turn_.now());
+  turn_.wake_at(idle_deadline(lent));
   links_.serve_side_waiters(backend);
   if (!backend.waiters.for_pin.empty()) [[unlikely]]
     links_.wake_pin_waiters(backend);
+}
+
+base::Instant LentLinks::idle_deadline(const Link& free) {
+  return free.times.given_back +
+         (free.user != link::kNoUser ? kUserLinkIdleTimeout : kLentLinkIdleTimeout);
 }
 
 void LentLinks::reclaim_stalled(Backend& backend, const std::vector<Link*>& links) {

@@ -4,6 +4,9 @@
 // link is read only as fast as its client reads. If other clients need the link, its replies are
 // buffered instead, within max_client_output. If the replies do not fit and the client makes no
 // progress, the client loses the link.
+//
+// A free link is closed after 30 s. The link that was used last is lent first, so a backend keeps
+// only as many links as were in use at once.
 #pragma once
 
 #include <vector>
@@ -45,6 +48,8 @@ class LentLinks : LentLinksDependencies {
   void finish_request(link::Link& lent);
   /// Returns the link to its backend, unless the session still needs the link.
   void release_if_idle(Session& session, link::Link& lent);
+  /// Returns the time at which a free link is closed.
+  static base::Instant idle_deadline(const link::Link& free);
   /// Takes links away from stalled clients. `links` are the open links of the backend.
   void reclaim_stalled(link::Backend& backend, const std::vector<link::Link*>& links);
 

@@ -31,8 +31,10 @@ void LinkCloser::drop(Link& link, LinkLoss loss) {
   if (!link.is_for_busy_server()) record(link, loss, served);
 
   if (turn_.borrowed().link == &link) turn_.take_borrowed();
-  const bool may_retry = served && state != LinkState::kRetiring && !link.is_lent() &&
-                         backend.available() && turn_.now() >= link.times.not_before;
+  Link* const fallback = served ? nullptr : fallback_for(link, loss);
+  const bool may_retry =
+      fallback != nullptr || (served && state != LinkState::kRetiring && !link.is_lent() &&
+                              backend.available() && turn_.now() >= link.times.not_before);
   std::vector<Pending> again;
   base::ByteChain bytes;
   end_requests(link, loss, may_retry, again, bytes);
@@ -42,8 +44,13 @@ void LinkCloser::drop(Link& link, LinkLoss loss) {
   Session* owner = link.is_lent() ? clients_.find(link.owner) : nullptr;
   backends_.close(link);
   if (link.is_lent()) {
+    if (fallback != nullptr) {
+      turn_.copy_borrowed(*fallback, chunks_);
+      requeue(*fallback, again, bytes);
+      turn_.attend(*fallback);
+    }
     if (owner != nullptr) lose_lent(*owner, link);
-    if (link.owner != base::SlabId{}) backend.give_back(link);
+    if (link.owner != base::SlabId{}) backend.give_back(link, turn_.now());
   } else if (link.is_feed()) {
     receivers_.notify(&Receiver::on_feed_lost, backend, served && loss != LinkLoss::kUnwanted);
   } else if (link.kind() == link::LinkKind::kTracking) {
@@ -54,6 +61,7 @@ void LinkCloser::drop(Link& link, LinkLoss loss) {
   } else if (state == LinkState::kRetiring) {
     // Backend::forget_closed() frees the link when the io layer is done with it.
   } else if (!again.empty()) {
+    backends_.open(link);
     requeue(link, again, bytes);
   } else if (backend.available() && backend.limits().preconnect && link.user == link::kNoUser &&
              !primaries_.has_other_primary(backend) && turn_.now() >= link.times.not_before &&
@@ -71,6 +79,20 @@ void LinkCloser::drop(Link& link, LinkLoss loss) {
   links_.wake_queue_waiters(backend);
   links_.dismiss_waiters(link);
   if (!backend.waiters.for_pin.empty()) links_.wake_pin_waiters(backend);
+}
+
+Link* LinkCloser::fallback_for(const Link& link, LinkLoss loss) {
+  Backend& backend = backends_.of(link);
+  const bool is_refused = link.kind() == link::LinkKind::kSide && loss != LinkLoss::kUnwanted &&
+                          loss != LinkLoss::kTimedOut && backend.available();
+  const Session* owner = is_refused ? clients_.find_live(link.owner) : nullptr;
+  if (owner == nullptr || link.sync.ran_unknown || link.requests().size() > limits::kReadBytes)
+    return nullptr;
+  for (uint32_t i = 0; i < link.pendings().size(); ++i) {
+    if (link.pendings()[i].is_write || link.pendings()[i].is_retry) return nullptr;
+  }
+  Link& main = main_link_of(*owner, backend, link.flavor());
+  return main.state() == LinkState::kReady && main.has_room() ? &main : nullptr;
 }
 
 void LinkCloser::close_idle_links(Backend& backend, bool is_silent) {
@@ -281,7 +303,6 @@ void LinkCloser::end_requests(Link& link, LinkLoss loss, bool may_retry,
 }
 
 void LinkCloser::requeue(Link& link, const std::vector<Pending>& again, base::ByteChain& bytes) {
-  backends_.open(link);
   for (Pending pending : again) {
     if (link.speaks_resp()) requests_.select_database(link, pending.detail);
     const SyncScope checked(sync_markers_, link, pending.needs_sync);

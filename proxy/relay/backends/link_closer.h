@@ -104,7 +104,10 @@ class LinkCloser : LinkCloserDependencies {
   /// Ends the link's requests, or moves them to `again` and `bytes` for a retry.
   void end_requests(link::Link& link, LinkLoss loss, bool may_retry,
                     std::vector<link::Pending>& again, base::ByteChain& bytes);
-  /// Opens the link again, and queues the requests from end_requests().
+  /// Returns the main link that takes the reads of a side link that could not connect, or
+  /// nullptr. So a server at its limit of connections still answers a large read.
+  link::Link* fallback_for(const link::Link& link, LinkLoss loss);
+  /// Queues the requests from end_requests() on an open link.
   void requeue(link::Link& link, const std::vector<link::Pending>& again, base::ByteChain& bytes);
   void lose_lent(Session& session, link::Link& lent);
   /// Returns true if the requests of a shard's server wait for the shard's primary.

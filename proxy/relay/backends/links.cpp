@@ -17,6 +17,9 @@ namespace {
 /// A client with large values sends one request at a time while the backend would owe so many bytes
 /// with replies of that client's size. Every other reply would wait until the server has made them.
 constexpr size_t kOwedReplyBytes = 16 * limits::kMiB;
+/// A read with a reply of this size waits for its session's earlier replies, to get a side link.
+/// With smaller replies, that round trip would cost a pipeline more than the reply does.
+constexpr size_t kReplyWorthWaiting = 512 * limits::kKiB;
 
 }  // namespace
 
@@ -70,7 +73,7 @@ PinResult Links::lend(const Session& session, Backend& backend, link::Flavor fla
   }
   if (free->state() == LinkState::kClosed) {
     if (backend.waiters.pinned_opening >= limits::kPinnedOpening) {
-      backend.give_back(*free);
+      backend.give_back(*free, turn_.now());
       return PinResult::kWait;
     }
     backends_.open(*free);
@@ -135,8 +138,29 @@ bool Links::keep_side_ready(const Session& session, Backend& backend) {
     link->user = user;
     backends_.open(*link);
   }
-  backend.give_back(*link);
+  backend.give_back(*link, turn_.now());
   return link->state() == LinkState::kReady && link->user == user;
+}
+
+Use Links::use_for(Session& session, const Backend& backend, std::string_view request) {
+  if (request.size() > limits::kReadBytes) return use_for_large(request.size());
+  const size_t expected = backend.large_reads().reply_size(session.flavor, request);
+  if (expected == 0) return Use::kAny;
+  // Only for such a session does Delivery look at a small reply, which removes the entry.
+  session.bulky = std::max<uint8_t>(session.bulky, 1);
+  return expected >= kReplyWorthWaiting ? Use::kModerate : Use::kAny;
+}
+
+void Links::note_reply_size(Link& link, size_t size) {
+  Backend& backend = backends_.of(link);
+  const Pending& pending = link.pendings().front();
+  if (pending.is_write || pending.kind != link::PendingKind::kClient ||
+      link.kind() == link::LinkKind::kPinned ||
+      pending.end - link.front_begin() > limits::kReadBytes ||
+      (size <= limits::kReadBytes && backend.large_reads().empty())) {
+    return;
+  }
+  backend.note_reply_size(link.flavor(), link.front_request(chunks_, scratch_), size, turn_.now());
 }
 
 bool Links::retry_on_side(Link& link, const Pending& pending, Session& session) {

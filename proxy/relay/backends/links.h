@@ -49,6 +49,13 @@ class Links : LinksDependencies {
 
   /// Chooses the link for the session's next request to `backend`.
   OrWait<Pick> pick(Session& session, link::Backend& backend, Use use, link::Link*& link);
+  /// Like pick(), with the use_for() the request.
+  OrWait<Pick> pick_for(Session& session, link::Backend& backend, std::string_view request,
+                        link::Link*& link);
+  /// Returns the kind of link for a request, by its size and by the size of its last reply.
+  static Use use_for(Session& session, const link::Backend& backend, std::string_view request);
+  /// Notes the size of the reply to the link's oldest request, for use_for().
+  void note_reply_size(link::Link& link, size_t size);
   /// Chooses a main link for a step of session.blocked. After kWait, the caller tries again later.
   Pick pick_main(const Session& session, link::Backend& backend, link::Link*& link);
   /// Lends the session a pinned link (session.pin) until LentLinks::unpin(). `own` is the number of
@@ -124,6 +131,7 @@ class Links : LinksDependencies {
 
   std::vector<link::Link*> offering_;
   base::SlabId resumed_waiter_{};
+  std::string scratch_;
 };
 
 [[gnu::always_inline]] inline OrWait<Pick> Links::pick(Session& session, link::Backend& backend,
@@ -136,6 +144,19 @@ class Links : LinksDependencies {
     }
   }
   return pick_slow_path(session, backend, use, link);
+}
+
+[[gnu::always_inline]] inline OrWait<Pick> Links::pick_for(Session& session, link::Backend& backend,
+                                                           std::string_view request,
+                                                           link::Link*& link) {
+  if (request.size() <= limits::kReadBytes && !session.needs_slow_path()) [[likely]] {
+    link::Link* plain = backend.plain_link(session.flavor, session.id.place, request);
+    if (plain != nullptr && plain->takes_commands()) [[likely]] {
+      link = plain;
+      return Pick::kLink;
+    }
+  }
+  return pick_slow_path(session, backend, use_for(session, backend, request), link);
 }
 
 }  // namespace quorate::relay

@@ -85,7 +85,7 @@ class ReplyGuard : ReplyGuardDependencies {
   Outcome release(link::Link& link, size_t size, bool is_cut);
   Outcome release_up_to_probe(link::Link& link, link::HeldReplies& held,
                               const link::SyncMarker& probe, size_t size);
-  void note_large_reply(const link::Link& link, size_t size);
+  void note_large_reply(link::Link& link, size_t size);
   bool may_hold_more(const link::Link& link, link::HeldReplies& held, const Session* session);
   Outcome limit_held(link::Link& link, link::HeldReplies& held);
 

@@ -184,9 +184,9 @@ ReplyGuard::Outcome ReplyGuard::release_up_to_probe(Link& link, HeldReplies& hel
 
 /// Reports a large held reply to Delivery, which gets the reply in one piece and would not notice
 /// that the client reads large values.
-void ReplyGuard::note_large_reply(const Link& link, size_t size) {
+void ReplyGuard::note_large_reply(Link& link, size_t size) {
   Session* session = joins_.session_of(link.pendings().front());
-  if (session != nullptr) delivery_.note_large_reply(*session, size);
+  if (session != nullptr) delivery_.note_large_reply(link, *session, size);
 }
 
 bool ReplyGuard::may_hold_more(const Link& link, HeldReplies& held, const Session* session) {

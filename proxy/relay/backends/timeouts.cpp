@@ -24,6 +24,7 @@ void Timeouts::check(Backend& backend) {
   lent_.reclaim_stalled(backend, open_links_);
   for (const Link* link : open_links_) watch_silence(backend, *link);
   backend.forget_closed(turn_.now());
+  backend.expire_large_reads(turn_.now());
   expire_deferred(backend);
   expire_side_waiters(backend);
   if (backend.removed()) return;
@@ -55,9 +56,10 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
     if (deadline <= turn_.now()) return closer_.drop(link, LinkLoss::kTimedOut);
     return turn_.wake_at(deadline);
   }
-  if (link.is_lent() && link.owner == base::SlabId{} && link.user != link::kNoUser) {
-    const base::Instant deadline = link.times.last_received + kUserLinkIdleTimeout;
-    return deadline <= turn_.now() ? closer_.give_up(link) : turn_.wake_at(deadline);
+  if (link.is_lent() && link.owner == base::SlabId{}) {
+    const base::Instant deadline = LentLinks::idle_deadline(link);
+    if (deadline <= turn_.now()) return closer_.give_up(link);
+    turn_.wake_at(deadline);
   }
   if (clients_.stalls(link)) {
     if (limits.request_timeout == base::Duration::zero()) return;  // LentLinks has its own limit
