@@ -29,6 +29,7 @@ constexpr ServerNumber kServerNumbers[] = {
     {"hits", "keyspace_hits", "get_hits"},
     {"misses", "keyspace_misses", "get_misses"},
     {"connections", "connected_clients", "curr_connections"},
+    {"max_connections", "maxclients", "max_connections"},
 };
 
 std::string server_text(std::string_view bytes) {
@@ -73,6 +74,11 @@ void keep_server_point(std::deque<Point>& points, const Point& point) {
 }
 
 }  // namespace
+
+bool has_connection_limit_error(std::string_view text) {
+  return text.find("ERR max number of clients") != std::string_view::npos ||
+         text.find("ERROR Too many open connections") != std::string_view::npos;
+}
 
 ServerReading read_redis_info(std::string_view reply) {
   if (!wire::is_bulk(reply)) return base::Failure{"INFO: " + server_text(reply)};
@@ -121,6 +127,17 @@ void ServerHistory::add_reading(ServerReading reading, uint64_t now_ms) {
 void ServerHistory::add_traffic(const Stats& stats, size_t missing, uint64_t now_ms) {
   keep_server_point(traffic_, {now_ms, rounded_rate(stats.rate), rounded_rate(stats.error_rate),
                                stats.p99_us, missing});
+}
+
+ConnectionUse ServerHistory::connection_use() const {
+  const bool is_full = has_connection_limit_error(problem_);
+  // A full server with TLS gives no reason, so the last answer counts for a while.
+  if (readings_.empty() || readings_.front().time_ms > read_ms_) return {.is_full = is_full};
+  const auto role = info_.texts.find("role");
+  return {.connections = server_number(info_, "connections").value_or(0),
+          .max = server_number(info_, "max_connections").value_or(0),
+          .is_replica = role != info_.texts.end() && role->second == "replica",
+          .is_full = is_full};
 }
 
 struct ServerHistory::Reply {

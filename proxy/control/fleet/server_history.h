@@ -1,5 +1,5 @@
 // What a server says about itself, and ten minutes of that and of its traffic. The server's bytes
-// are hostile. Nothing is decided by them. Pure.
+// are hostile. They can cause an incident, but no change. Pure.
 #pragma once
 
 #include <cstdint>
@@ -40,12 +40,24 @@ using ServerReading = base::Result<ServerInfo, std::string>;
 ServerReading read_redis_info(std::string_view reply);
 ServerReading read_memcached_stats(std::string_view reply);
 
+/// Returns true if `text` has the error of a Redis or a memcached that has too many clients.
+bool has_connection_limit_error(std::string_view text);
+
+/// A server's connections at its last answer.
+struct ConnectionUse {
+  uint64_t connections = 0;
+  uint64_t max = 0;  ///< 0 if the server does not tell
+  bool is_replica = false;
+  bool is_full = false;  ///< it has refused the last reading, because it has too many clients
+};
+
 /// Times are in ms since 1970. A server costs 10 KiB, and 25 KiB while somebody looks at it.
 class ServerHistory {
  public:
   void add_reading(ServerReading reading, uint64_t now_ms);
   /// `missing` is the number of proxies that `stats` lacks.
   void add_traffic(const Stats& stats, size_t missing, uint64_t now_ms);
+  ConnectionUse connection_use() const;
   /// Returns the body of /api/v1/server. After a failure, "info" is the last answer before it.
   std::string json(uint64_t now_ms) const;
 

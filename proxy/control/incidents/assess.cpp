@@ -556,6 +556,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
     assess_locks(situation, *pool, findings);
     if (auto found = assess_kept_deletes(situation, *pool)) findings.push_back(std::move(*found));
     assess_scripts(situation, *pool, findings);
+    if (auto found = assess_connections(situation, *pool)) findings.push_back(std::move(*found));
     if (auto found = assess_refusals(situation, pool->name)) findings.push_back(std::move(*found));
     const cluster::Pool* agreed = situation.map.find_pool(pool->name);
     if (agreed == nullptr) continue;

@@ -8,6 +8,9 @@
 
 namespace quorate::control {
 
+// connection_assessment.cpp
+std::optional<Finding> assess_connections(const Situation& situation, const relay::PoolPlan& pool);
+
 // loss_assessment.cpp
 std::optional<Finding> assess_losses(const Situation& situation, const cluster::Pool& pool);
 

@@ -244,6 +244,9 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
           first([](const Cause& one) { return is_about_script(one.backend->failure); })) {
     return advise_of_script(*busy, incident);
   }
+  // A full primary also refuses its replicas, and any server that would replace one.
+  if (has([](const Cause& one) { return has_connection_limit_error(one.reason); }))
+    return advise_of_connections(pool, incident);
   // A server that does not fit the pool runs, and may be the replacement of one that is gone.
   if (const auto* unfit = first(
           [](const Cause& one) { return is_gone(one) && is_mismatch(one.backend->failure); })) {
@@ -321,6 +324,12 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.advice = "an observer does not learn whether copies fail; at a voter, watch";
     incident.command = "quorate backend list";
   }
+}
+
+void advise_of_connections(const relay::PoolPlan& pool, Incident& incident) {
+  incident.advice = fmt::format(
+      "raise the servers' {}, or run fewer proxies or workers",
+      pool.protocol == cluster::Protocol::kRedis ? "maxclients" : "limit of connections (-c)");
 }
 
 void advise_of_forger(const Situation& situation, const relay::PoolPlan& pool, Incident& incident) {

@@ -35,6 +35,8 @@ Finding finding_from(const Situation& situation, const relay::PoolPlan& pool, In
 /// Sets the advice that helps against the worst of the causes. REQUIRES: !causes.empty().
 void advise(const Situation& situation, const relay::PoolPlan& pool, const Causes& causes,
             Incident& incident);
+/// Sets the advice for servers that are at or near their limit of connections.
+void advise_of_connections(const relay::PoolPlan& pool, Incident& incident);
 /// Sets the advice for a pool whose mark or fence keeps changing.
 void advise_of_forger(const Situation& situation, const relay::PoolPlan& pool, Incident& incident);
 

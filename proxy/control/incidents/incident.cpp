@@ -44,6 +44,8 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"short_fills", "fills are kept only briefly", "fills are kept again"},
     {"near_cache_off", "near cache is off", "near cache is no longer off"},
     {"mark_changed", "mark keeps changing", "mark no longer changes"},
+    {"connection_limit", "servers are near their connection limit",
+     "servers have room for connections"},
     {"refusals", "commands keep being refused", "commands are no longer refused"},
     {"loss", "loss is not acknowledged", "loss is no longer reported"},
     {"no_leader", "majority lost", "majority regained"},

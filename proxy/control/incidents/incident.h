@@ -48,6 +48,7 @@ enum class IncidentKind : uint8_t {
   kShortFills,            ///< many values under lease_prefixes are stored only for lease_wait
   kNearCacheOff,          ///< a client uses CLIENT TRACKING, or a server refuses it
   kMarkChanged,           ///< somebody keeps changing the cluster's keys at a server
+  kConnectionLimit,       ///< servers are near their maxclients, or would be after a failover
   kRefusals,              ///< the proxies keep refusing commands that a plain server would run
   kLoss,                  ///< writes are lost or may be, and no operator has acknowledged that
   // Of the cluster.

@@ -34,13 +34,17 @@ std::string from_peer(std::string_view text) {
   return base::Problem::of_any_release(base::printable(text, text.size())).text;
 }
 
+/// All members have these incidents alike, perhaps for days. They must not hide the others.
+bool is_lasting(const Incident& incident) {
+  return incident.kind == IncidentKind::kLoss || incident.kind == IncidentKind::kRefusals ||
+         incident.kind == IncidentKind::kConnectionLimit;
+}
+
 bool is_explained(const group::IncidentSummary& theirs, const std::vector<Finding>& findings) {
   return std::ranges::any_of(findings, [&](const Finding& one) {
     const Incident& own = one.incident;
     if (one.is_covered || own.pool != theirs.pool) return false;
-    if (own.kind == IncidentKind::kDrift || own.kind == IncidentKind::kLoss ||
-        own.kind == IncidentKind::kRefusals)
-      return own.what == theirs.what;
+    if (own.kind == IncidentKind::kDrift || is_lasting(own)) return own.what == theirs.what;
     return own.pool.empty() ? own.kind == IncidentKind::kNoLeader && theirs.what == kHasNoLeader
                             : own.severity == Severity::kDown || !theirs.is_down;
   });
@@ -276,10 +280,7 @@ group::HealthSummary summary_for_peers(const IncidentList& incidents,
   std::vector<Incident> worst_first = incidents.active;
   std::stable_partition(worst_first.begin(), worst_first.end(),
                         [](const Incident& one) { return one.kind == IncidentKind::kStopped; });
-  // All members have a loss and refusals alike, perhaps for days. These must not hide the others.
-  std::stable_partition(worst_first.begin(), worst_first.end(), [](const Incident& one) {
-    return one.kind != IncidentKind::kLoss && one.kind != IncidentKind::kRefusals;
-  });
+  std::stable_partition(worst_first.begin(), worst_first.end(), std::not_fn(is_lasting));
   for (const Incident& one : worst_first) {
     if (!one.member.empty() || summary.incidents.size() == group::kMaxSummaryIncidents) continue;
     summary.incidents.push_back(

@@ -14,6 +14,7 @@
 #include "consensus/group/connectivity.h"
 #include "proxy/control/faults/fault_targets.h"
 #include "proxy/control/fleet/fleet_stats.h"
+#include "proxy/control/fleet/server_history.h"
 #include "proxy/control/health/backend_tracker.h"
 #include "proxy/control/incidents/error_rate_monitor.h"
 #include "proxy/control/incidents/incident.h"
@@ -64,7 +65,8 @@ struct Situation {
   std::set<cluster::PoolId> unacked_pools{};             ///< see ProcessFacts::pool_unacked
   /// By Migration::epoch and Rollout::epoch: when this proxy has first seen it.
   std::map<uint64_t, uint64_t> epoch_seen_ms{};
-  std::vector<SlowPool> slow_pools{};  ///< at this proxy
+  std::map<cluster::BackendId, ConnectionUse> connections{};  ///< none at an observer
+  std::vector<SlowPool> slow_pools{};                         ///< at this proxy
   std::optional<SlowProxy> slow_proxy{};
   std::map<std::string, std::vector<CommandUse>> repeated_refusals{};  ///< by pool
   bool is_overloaded = false;

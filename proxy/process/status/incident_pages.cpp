@@ -69,6 +69,7 @@ bool IncidentPages::is_healthy(const relay::PoolPlan& pool) const {
          std::ranges::all_of(incidents.active, [&pool](const control::Incident& one) {
            return one.pool != pool.name || one.kind == control::IncidentKind::kOneCopy ||
                   one.kind == control::IncidentKind::kCommandsFail ||
+                  one.kind == control::IncidentKind::kConnectionLimit ||
                   one.kind == control::IncidentKind::kRefusals ||
                   one.kind == control::IncidentKind::kSlow ||
                   one.kind == control::IncidentKind::kLoss ||

@@ -381,6 +381,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="p",kind="connection_limit"}', values: 0 1x10}
+      - {series: 'quorate_pool_incident{job="quorate",instance="o:9180",pool="p",kind="connection_limit"}', values: 0x11}
+    alert_rule_test:
+      - {alertname: QuorateServerConnectionsHigh, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateServerConnectionsHigh
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'A server of pool p is near its limit of connections, or would be after a failover'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateServerConnectionsHigh.md
+
+  - interval: 1m
+    input_series:
       - {series: 'quorate_cluster_incidents{job="quorate",instance="a:9180",kind="drift"}', values: 0 1x40}
       - {series: 'quorate_cluster_incidents{job="quorate",instance="b:9180",kind="drift"}', values: 0x41}
     alert_rule_test:

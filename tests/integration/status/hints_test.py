@@ -664,6 +664,19 @@ class Copies(HintsTest):
         self.obey(incident)
         self.assert_repaired(member.proxy)
 
+    @covers("connection_limit")
+    def test_a_replica_gets_room_for_the_clients_of_its_primary(self):
+        ((primary, replica),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards, "all")
+        self.fill(member.proxy)
+        for _ in range(80):
+            self.addCleanup(Resp(primary.address).close)
+        ask(replica, "CONFIG", "SET", "maxclients", 100)
+        incident = self.hint(member.proxy, "connection_limit:p", "raise the servers' maxclients", 60)
+        self.assertEqual(incident["why"], f"{replica.address} needs 80 % of its maxclients or more after a failover")
+        ask(replica, "CONFIG", "SET", "maxclients", 1000)
+        self.assert_repaired(member.proxy)
+
     @covers("mark_changed")
     def test_the_client_that_forges_the_mark_is_stopped(self):
         (member,) = self.found_with_shards(self.shard_servers(), "all")

@@ -201,6 +201,14 @@ groups:
           summary: 'The cluster has had {{ $value }} elections in 15 minutes'
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateLeaderUnstable.md
 
+      - alert: QuorateServerConnectionsHigh
+        expr: max by (job, pool) (quorate_pool_incident{kind="connection_limit"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A server of pool {{ $labels.pool }} is near its limit of connections, or would be after a failover'
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateServerConnectionsHigh.md
+
       - alert: QuorateHostOverloaded
         expr: quorate_cluster_incidents{kind="overloaded"} > 0
         for: 5m

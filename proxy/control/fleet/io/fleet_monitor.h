@@ -49,6 +49,8 @@ class FleetMonitor final : public Component {
   const FleetStats& fleet() const { return from_voter_ ? *from_voter_ : sum_; }
   /// Returns how the servers of each pool differ. An observer knows that after refresh().
   const PoolDifferences& differences() const { return differences_; }
+  /// An observer knows none.
+  std::map<cluster::BackendId, ConnectionUse> connections() const { return servers_.connections(); }
   /// Returns the stats of this proxy alone.
   const FleetStats& own() const { return own_; }
   /// Calls `reader` with the body of a route, as refresh() calls `done`. The body is "" for an

@@ -60,6 +60,7 @@ void ServerPoller::follow(const relay::ServingPlan& plan, bool adds_servers) {
 void ServerPoller::on_second(const relay::ServingPlan& plan, const FleetStats& fleet,
                              bool polls_all) {
   follow(plan, polls_all);
+  polls_all_ = polls_all;
   readings_left_ = kReadingsPerSecond;
   const bool adds_traffic = ++seconds_ % RecentStats::kRecentSteps == 0;
   const base::Instant now = common::monotonic_now();
@@ -121,6 +122,15 @@ PoolDifferences ServerPoller::differences(const relay::ServingPlan& plan) const 
   return all;
 }
 
+std::map<cluster::BackendId, ConnectionUse> ServerPoller::connections() const {
+  std::map<cluster::BackendId, ConnectionUse> all;
+  if (!polls_all_) return all;
+  for (const auto& [key, server] : servers_) {
+    if (is_in_pool(*server.plan)) all[server.plan->id] = server.history.connection_use();
+  }
+  return all;
+}
+
 void ServerPoller::read(Server& server) {
   if (client_.is_open(server.connection)) return;
   server.asked = common::monotonic_now();
@@ -139,6 +149,13 @@ void ServerPoller::read(Server& server) {
     requests =
         memcached::greeting(flavor_of(commands), {.user = plan.user, .password = plan.password});
     memcached::append_stats(requests.bytes, commands);
+    // A full server sends only one line, so the first reply is taken alone.
+    client_.ask(server.connection, std::exchange(requests.bytes, {}), 1,
+                [this, &server](const client::AsyncClient::Replies& replies) {
+                  if (has_connection_limit_error(replies[0]))
+                    finish(server, read_memcached_stats(replies[0]));
+                });
+    --requests.replies;
   }
   client_.ask(server.connection, requests.bytes, requests.replies + 1,
               [this, &server](const client::AsyncClient::Replies& replies) {

@@ -36,6 +36,8 @@ class ServerPoller {
                    const std::string& backend);
   /// Compares the last settings of the servers. One that has never answered is left out.
   PoolDifferences differences(const relay::ServingPlan& plan) const;
+  /// Returns the connections of the servers in use. Returns none without `polls_all`.
+  std::map<cluster::BackendId, ConnectionUse> connections() const;
   void close() { client_.close(); }
 
  private:
@@ -65,6 +67,7 @@ class ServerPoller {
   const relay::ProcessFacts& facts_;
   std::map<Key, Server> servers_;  ///< a server's connection ends before it is erased
   uint64_t seconds_ = 0;
+  bool polls_all_ = false;
   size_t readings_left_ = 1;  ///< that json() may still begin in this second
 };
 

@@ -343,6 +343,7 @@ const IncidentList& IncidentTracker::fresh_incidents() {
           from_.facts.kept_deletes->summaries(common::monotonic_now() - std::chrono::seconds(1)),
       .locked_keys = from_.quorum_controller.copy_alarms().locked_keys(from_.topology.map()),
       .epoch_seen_ms = epoch_seen_ms_,
+      .connections = from_.fleet.connections(),
       .slow_pools = from_.fleet.own_slow_pools(),
       .slow_proxy = from_.fleet.slow_proxy(),
       .repeated_refusals = from_.workload.repeated_refusals(),

@@ -300,6 +300,7 @@ TEST_CASE("a server that passes its checks is unavailable while it refuses the w
     scene.workers.on_reports({report}, *scene.plan, scene.tracker, scene.now_ms += 1000);
   }
   CHECK(scene.incident().why.ends_with("commands fail: ERR max number of clients reached"));
+  CHECK(scene.incident().advice.starts_with("raise the servers' maxclients"));
   report.backends[0].down = false;
   scene.workers.on_reports({report}, *scene.plan, scene.tracker, scene.now_ms += 1000);
   CHECK(scene.incidents().active.empty());

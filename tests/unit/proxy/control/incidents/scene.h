@@ -81,6 +81,7 @@ class IncidentScene {
                               .failures = failures,
                               .cluster = condition,
                               .epoch_seen_ms = epoch_seen_ms,
+                              .connections = connections,
                               .config_file = "q.toml",
                               .now_ms = now_ms};
     debouncer_.on_findings(assess(situation, shares_), false, now_ms, batch);
@@ -111,6 +112,7 @@ class IncidentScene {
       [](cluster::PoolSerial, uint64_t) { return std::vector<std::string>(); }};
   ClusterCondition condition;
   std::map<uint64_t, uint64_t> epoch_seen_ms;
+  std::map<cluster::BackendId, ConnectionUse> connections;
   EventBatch batch;
 
  private:
