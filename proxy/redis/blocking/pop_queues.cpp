@@ -15,7 +15,8 @@ namespace quorate::redis {
 namespace {
 
 // The time between two checks of a key. It grows with the number of keys, which bounds the load.
-constexpr base::Duration kTrackedKeyInterval = std::chrono::seconds(1);
+// A standby must find an element within a second.
+constexpr base::Duration kTrackedKeyInterval = std::chrono::milliseconds(900);
 constexpr base::Duration kUntrackedKeyInterval = std::chrono::milliseconds(50);
 constexpr base::Duration kIntervalPerKey = std::chrono::microseconds(100);
 /// A sleeper of another worker that does not use its turn delays the others only for so long.
@@ -23,8 +24,24 @@ constexpr base::Duration kLongestTurn = std::chrono::milliseconds(50);
 constexpr base::Duration kLookAtTurn = std::chrono::milliseconds(1);
 /// Up to so many keys are remembered from one command to the next.
 constexpr size_t kRememberedQueues = 8192;
+/// The sleepers of a queue usually have the same keys, so an empty key is reported for only a few.
+constexpr size_t kReportedSleepers = 8;
 
 uint64_t xxh3_of(std::string_view text) { return ring::hash_of(ring::HashKind::kXxh3, text); }
+
+/// Returns true if the reply to XINFO GROUPS says that `group` has no lag. Redis 6.2 never does.
+bool has_read_all(std::string_view reply, std::string_view group) {
+  wire::RespCursor cursor(reply);
+  wire::RespElement field;
+  wire::RespElement value;
+  bool is_its = false;
+  while (cursor.read(field)) {
+    if (!field.is_bulk() || !cursor.read(value)) continue;
+    if (field.text == "name") is_its = value.text == group;
+    if (is_its && field.text == "lag") return value.text == "0";
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -72,6 +89,7 @@ void PopQueues::remove(const Session& session) {
   const auto entry = waiters_.extract(session.id.place);
   if (entry.empty()) return;
   places_ -= entry.mapped().queues.size();
+  remove_from_standbys(session, entry.mapped());
   for (Queue* queue : entry.mapped().queues) {
     --queue->users;
     if (queue->sleepers.erase(entry.mapped().ticket) != 0) publish(*queue);
@@ -102,7 +120,11 @@ void PopQueues::on_try_sent(const Session& session, size_t key) {
 }
 
 void PopQueues::on_try_answered(const Session& session, size_t key, bool has_popped) {
-  const Waiter& waiter = waiters_.at(session.id.place);
+  Waiter& waiter = waiters_.at(session.id.place);
+  waiter.has_popped = has_popped;
+  // No check shows that another consumer has emptied a stream.
+  if (!has_popped && waiter.keys && session.blocked->reads_streams)
+    standbys_.on_empty(*waiter.keys);
   for (Queue* queue : waiter.queues) {
     // A try reads all its streams, and causes no invalidation.
     const bool is_stream = queue->name->type == Type::kStream;
@@ -113,11 +135,59 @@ void PopQueues::on_try_answered(const Session& session, size_t key, bool has_pop
 }
 
 void PopQueues::sleep(const Session& session) {
-  const Waiter& waiter = waiters_.at(session.id.place);
+  Waiter& waiter = waiters_.at(session.id.place);
+  if (!waiter.keys) add_to_standbys(session, waiter);
   for (size_t key = 0; key < waiter.queues.size(); ++key) {
     Queue& queue = *waiter.queues[key];
-    if (queue.sleepers.try_emplace(waiter.ticket, Sleeper{session.id, key}).second) publish(queue);
+    const Sleeper sleeper{session.id, key, waiter.keys.value_or(0)};
+    if (queue.sleepers.try_emplace(waiter.ticket, sleeper).second) publish(queue);
     advance(queue);
+  }
+}
+
+// --- standbys ---
+
+void PopQueues::add_to_standbys(const Session& session, Waiter& waiter) {
+  // Each proxy has its own numbers for the pools.
+  Standbys::KeySet keys = xxh3_of(relay_.pools[session.pool].plan->name);
+  for (const Queue* queue : waiter.queues) keys += queue->hash - (uint64_t{session.pool} << 24);
+  const Queue& home = **std::ranges::min_element(
+      waiter.queues, {}, [](const Queue* queue) -> const Name& { return *queue->name; });
+  standbys_.add(keys, session.id.place, {session.pool, home.name->key, home.hash});
+  waiter.keys = keys;
+}
+
+void PopQueues::remove_from_standbys(const Session& session, const Waiter& waiter) {
+  if (!waiter.keys) return;
+  const bool has_missed_changes = waiter.has_popped && !standbys_.is_active(*waiter.keys);
+  uint64_t elements = 0;
+  for (Queue* queue : waiter.queues) {
+    elements += queue->length;
+    if (has_missed_changes && !queue->is_tracked) invalidate(*queue, {});
+  }
+  standbys_.remove(*waiter.keys, session.id.place, waiter.has_popped, elements);
+}
+
+bool PopQueues::is_standby(const Queue& queue) const {
+  return !queue.sleepers.empty() && std::ranges::none_of(queue.sleepers, [this](const auto& one) {
+    return standbys_.is_active(one.second.keys);
+  });
+}
+
+void PopQueues::on_active(uint32_t sleeper) {
+  for (Queue* queue : waiters_.at(sleeper).queues) {
+    if (!queue->is_tracked) queue->next_check = {};
+    advance(*queue);
+  }
+}
+
+void PopQueues::report_empty(const Queue& queue) {
+  size_t reported = 0;
+  for (const auto& [ticket, sleeper] : queue.sleepers) {
+    if (reported++ == kReportedSleepers) return;
+    const Session* session = relay_.clients.find_live(sleeper.session);
+    // The sleeper's own pop may have emptied the key.
+    if (session != nullptr && !session->blocked->is_asked) standbys_.on_empty(sleeper.keys);
   }
 }
 
@@ -172,7 +242,10 @@ void PopQueues::on_reply(link::Link& link, link::Pending& pending, const link::R
           link.backend();
   note_answer(queue, piece.whole() && is_owner ? piece.view() : std::string_view(),
               link.kind() == link::LinkKind::kWaits && tracking_.contains(link.backend()));
+  const bool is_first = sent->asker != base::SlabId{};
   end_check(pending.owner, true);
+  if (!is_first && queue.length == 0 && queue.is_tracked && !queue.has_wrong_type)
+    report_empty(queue);
   advance(queue);
 }
 
@@ -205,7 +278,9 @@ void PopQueues::note_answer(Queue& queue, std::string_view reply, bool is_tracke
     queue.answer = ++answers_;
   } else if (const uint64_t hash = xxh3_of(reply);
              std::exchange(queue.groups_hash, hash) != hash || has_failed || !queue.is_tracked) {
-    queue.length = 1;
+    // Only a standby relies on the lag, which a client can forge with XGROUP SETID.
+    const bool is_empty = is_stream && has_read_all(reply, queue.name->group) && is_standby(queue);
+    queue.length = is_empty ? 0 : 1;
     queue.answer = ++answers_;
   }
   queue.is_tracked = !has_failed && is_tracked;
@@ -224,6 +299,7 @@ void PopQueues::invalidate(Queue& queue, base::Duration delay) {
 
 bool PopQueues::on_push(link::Link& link, const link::ReplyPiece& piece) {
   if (link.kind() != link::LinkKind::kWaits || !link.framer.piece_is_push()) return false;
+  if (standbys_.takes(link, piece)) return true;
   const cluster::PoolId pool = relay_.backends.of(link).pool();
   auto keys = invalidated_keys(piece);
   if (!keys) {
@@ -236,6 +312,7 @@ bool PopQueues::on_push(link::Link& link, const link::ReplyPiece& piece) {
          ++entry) {
       Queue& queue = entry->second;
       queue.is_tracked = false;
+      if (is_standby(queue)) continue;
       queue.next_check = {};
       if (!queue.sleepers.empty() && queue.open_checks == 0 && check(queue) == nullptr)
         advance(queue);

@@ -9,6 +9,8 @@
 // element. So may a stream after each change. Keys are also checked at intervals, because some
 // changes cause no invalidation (SWAPDB, XGROUP), and a server may refuse CLIENT TRACKING.
 //
+// A standby (standbys.h) checks only at these intervals.
+//
 // A check without a reply is repeated. A pop would time out too, and take its element later.
 #pragma once
 
@@ -24,6 +26,7 @@
 #include <vector>
 
 #include "consensus/base/slab.h"
+#include "proxy/redis/blocking/standbys.h"
 #include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {
@@ -84,6 +87,7 @@ class PopQueues final : public Receiver {
   struct Sleeper {
     base::SlabId session;
     size_t key;
+    Standbys::KeySet keys;
   };
   struct Queue;
   using Timers = std::multimap<base::Instant, Queue*>;
@@ -110,6 +114,8 @@ class PopQueues final : public Receiver {
     size_t open_checks = 0;
     bool lacks_answer = false;
     uint64_t answers_at_try = 0;
+    std::optional<Standbys::KeySet> keys;  ///< set when the command first sleeps
+    bool has_popped = false;
   };
   struct Check {
     explicit Check(base::SlabId own_id) : id(own_id) {}
@@ -121,6 +127,13 @@ class PopQueues final : public Receiver {
   };
 
   Queue& queue_of(Name name);
+  void add_to_standbys(const Session& session, Waiter& waiter);
+  void remove_from_standbys(const Session& session, const Waiter& waiter);
+  /// Returns true if the worker is a standby for all sleepers of the queue.
+  bool is_standby(const Queue& queue) const;
+  void on_active(uint32_t sleeper);
+  /// Tells Standbys that the queue's first sleepers have waited in vain.
+  void report_empty(const Queue& queue);
   /// Returns the link with CLIENT TRACKING, or else a main link, or nullptr.
   link::Link* link_to(link::Backend& backend);
   /// Returns nullptr if the check cannot be sent.
@@ -141,6 +154,7 @@ class PopQueues final : public Receiver {
 
   Core& relay_;
   const Wake wake_;
+  Standbys standbys_{relay_, std::bind_front(&PopQueues::on_active, this)};
   std::map<Name, Queue> queues_;
   std::unordered_map<uint32_t, Waiter> waiters_;  // by the place of the session's id
   base::Slab<Check> checks_;

@@ -85,9 +85,9 @@ void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
     } else if (link.framer.piece_is_push() || link.pendings().empty()) [[unlikely]] {
       // A RESP3 push that no receiver wants is dropped: it cannot be mistaken for a reply.
       const bool is_trusted = !backends_.pool_of(link).plan->distrusts_backends();
-      if (is_trusted && (receivers_.offer_push(link, piece) || link.framer.piece_is_push()))
-        continue;
-      return guard_.close_out_of_step(link, "a reply that nobody waits for");
+      const bool is_push = link.framer.piece_is_push();
+      if (!is_trusted || !(receivers_.offer_push(link, piece) || is_push))
+        return guard_.close_out_of_step(link, "a reply that nobody waits for");
     } else {
       on_reply(link, piece);
     }
