@@ -44,7 +44,8 @@ void KeyChecks::ask(const Question& question, std::vector<Key> keys) {
   }
 }
 
-void KeyChecks::on_answer(base::SlabId id, std::string_view reply) {
+void KeyChecks::on_answer(base::SlabId id, std::string_view reply,
+                          const std::optional<quorum::FoundState>& found) {
   Check& check = *checks_.find(id);
   const Question question = check.question;
   std::vector<Key> keys = std::move(check.keys);
@@ -52,6 +53,7 @@ void KeyChecks::on_answer(base::SlabId id, std::string_view reply) {
   const size_t existing = existing_keys_in(reply).value_or(keys.size());
   for (Key& key : keys) {
     if (existing == 0 || existing >= keys.size()) {
+      key.found = found;
       question.asker->on_checked(question, key, existing != 0);
     } else {
       start(question, {std::move(key)});

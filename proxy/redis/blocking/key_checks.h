@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,6 +27,8 @@ class KeyChecks final : public Receiver {
   struct Key {
     std::string name;
     size_t index = 0;  ///< for the asker
+    /// In a result: the state on which a majority of a quorum pool's replicas has agreed.
+    std::optional<quorum::FoundState> found{};
   };
   class Asker;
   /// The place of the keys, and who wants to know. `session` and `number` are for the asker.
@@ -51,7 +54,8 @@ class KeyChecks final : public Receiver {
   /// Checks the keys. The asker gets one result for each key.
   void ask(const Question& question, std::vector<Key> keys);
   /// Takes the reply to the check `id`.
-  void on_answer(base::SlabId id, std::string_view reply);
+  void on_answer(base::SlabId id, std::string_view reply,
+                 const std::optional<quorum::FoundState>& found = {});
 
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd end) override;

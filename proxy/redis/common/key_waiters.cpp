@@ -25,6 +25,7 @@ void KeyWaiters::sleep(Session& session) {
   relay_.clients.count_blocked(session, true);
   Waiter& waiter = waiters_[session.id.place];
   end_round(waiter, false);
+  waiter.has_ended_round = true;
   if (waiter.keys == nullptr) take_places(session, waiter);
   if (!waiter.is_checked) return set_alarm(session, waiter, end_of_pause(session));
   set_alarm(session, waiter, session.blocked->deadline);
@@ -32,7 +33,9 @@ void KeyWaiters::sleep(Session& session) {
 }
 
 void KeyWaiters::pause(Session& session) {
-  set_alarm(session, waiters_[session.id.place], end_of_pause(session));
+  Waiter& waiter = waiters_[session.id.place];
+  waiter.has_ended_round = false;
+  set_alarm(session, waiter, end_of_pause(session));
 }
 
 void KeyWaiters::remove(const Session& session) {
@@ -73,8 +76,14 @@ void KeyWaiters::on_time() {
   while (!alarms_.empty() && alarms_.begin()->first <= now) {
     const base::SlabId id = alarms_.begin()->second;
     alarms_.erase(alarms_.begin());
-    waiters_.at(id.place).alarm.reset();
-    if (Session* session = relay_.clients.find_live(id)) {
+    Waiter& waiter = waiters_.at(id.place);
+    waiter.alarm.reset();
+    Session* session = relay_.clients.find_live(id);
+    if (session == nullptr) continue;
+    if (is_needless(*session, waiter)) {
+      set_alarm(*session, waiter, end_of_pause(*session));
+    } else {
+      if (waiter.has_ended_round && session->blocked->is_asleep) waiter.round_began = now;
       session->blocked->is_asleep = false;
       relay_.clients.schedule(*session);
     }
@@ -112,7 +121,7 @@ void KeyWaiters::set_alarm(Session& session, Waiter& waiter, base::Instant at) {
 }
 
 void KeyWaiters::end_round(Waiter& waiter, bool ends_command) {
-  // Only a check takes a key from the list of keys to repeat, and streams are never checked.
+  // Only a check takes a key from the list of keys to repeat, and no check wakes for a stream.
   const bool has_popped = ends_command && waiter.is_checked;
   if (waiter.woken_by) waiter.keys->end_round(*waiter.woken_by, has_popped, relay_.turn.now());
   waiter.woken_by.reset();
@@ -122,6 +131,17 @@ base::Instant KeyWaiters::end_of_pause(const Session& session) const {
   const auto waiting = static_cast<int64_t>(relay_.pools[session.listener_pool].counters.blocked);
   const auto length = std::clamp(kPausePerClient * waiting, kShortestPause, kLongestPause);
   return std::min(relay_.turn.now() + length, session.blocked->deadline);
+}
+
+bool KeyWaiters::is_needless(const Session& session, const Waiter& waiter) const {
+  const session::BlockedCommand& blocked = *session.blocked;
+  const base::Instant now = relay_.turn.now();
+  const auto is_unchanged = [&](const std::string& key) {
+    const auto state = unchanged_.find(session.pool, key, now);
+    return state && state->read_at < waiter.round_began;
+  };
+  return waiter.has_ended_round && blocked.is_asleep && now < blocked.deadline &&
+         std::ranges::all_of(blocked.keys, is_unchanged);
 }
 
 bool KeyWaiters::wake(const WaitedKeys::Place& place) {

@@ -28,7 +28,7 @@ struct BlockingFamilies {
                         std::bind_front(&BlockingSteps::on_reply, &steps)};
   KeyChecks key_checks{relay, shared.quorum_driver.operations()};
   KeySearch key_search{relay, key_checks};
-  KeyPoller key_poller{relay, shared.key_waiters, key_checks};
+  KeyPoller key_poller{relay, shared.key_waiters, key_checks, shared.quorum_driver.tracking()};
   WriteMarks marks{relay, rounds};
   BlockingSteps steps{{relay, shared.key_waiters, rounds, key_search, shared.forwarder, marks}};
   Unblocker unblocker{relay, rounds};

@@ -208,7 +208,7 @@ void ClientOperations::finish(base::SlabId id, quorum::End end, std::string_view
   } else if (kind == Kind::kListed) {
     on_listed_(owner, slot, reply);
   } else {
-    on_checked_(owner, reply);
+    on_checked_(owner, reply, found);
   }
   if (reply_.capacity() > quorum::limits::kWarmBytes) base::release(reply_);
 }

@@ -31,7 +31,8 @@ class ClientOperations {
   /// Receives the result of try_to_pop().
   using OnTried = std::function<void(Session& session, bool got_nothing, std::string_view reply)>;
   /// Receives the reply of check_key().
-  using OnChecked = std::function<void(base::SlabId check, std::string_view reply)>;
+  using OnChecked = std::function<void(base::SlabId check, std::string_view reply,
+                                       const std::optional<quorum::FoundState>& found)>;
   /// Receives the reply of read_for_listing().
   using OnListed = std::function<void(base::SlabId listing, uint32_t tag, std::string_view reply)>;
 

@@ -14,7 +14,7 @@ QuorumDriver::QuorumDriver(Core& relay, ScriptGate& gate, KeyWaiters& key_waiter
       relay_(relay),
       pools_(relay, [this](QuorumPool& pool) { carry_out(pool); }),
       requests_(relay, pools_, gate, std::bind_front(&KeyListings::on_answer, &listings_)),
-      tracking_(relay, pools_, invalidations, tracked_keys),
+      tracking_(relay, pools_, invalidations, tracked_keys, key_waiters.unchanged()),
       tracked_(relay, invalidations, tracked_keys, tracking_),
       operations_(relay, pools_, key_waiters, tracked_, std::move(on_tried), std::move(on_checked),
                   std::bind_front(&KeyListings::on_type, &listings_)) {}

@@ -32,6 +32,7 @@ class QuorumDriver final : public Receiver {
   ClientOperations& operations() { return operations_; }
   MultiKeyOperations& multi_key() { return multi_key_; }
   KeyListings& listings() { return listings_; }
+  ReplicaTracking& tracking() { return tracking_; }
   Forwards& forwards() { return forwards_; }
 
   /// Returns true if pump() has work to do.

@@ -14,6 +14,8 @@ namespace {
 
 /// The time between two tests of a tracking link.
 constexpr std::chrono::milliseconds kTestLinksEvery{1000};
+/// A link that serves only waiters is tested if it has been silent for so long: every other time.
+constexpr std::chrono::milliseconds kSilenceForWaiters{1500};
 /// The expired or forgotten keys that one timer event removes.
 constexpr size_t kKeysAtOnce = 256;
 
@@ -49,21 +51,42 @@ void ReplicaTracking::track(Session& session, uint32_t slot, std::string_view ke
                             const quorum::FoundState& found) {
   if (key.size() > limits::kTrackedKeyBytes) return queue_.add_key(session, slot, key);
   const QuorumPool& pool = pools_[session.pool];
-  if (active_.empty()) next_test_ = relay_.turn.now() + kTestLinksEvery;
-  const cluster::ReplicaTable& table = *pool.table;
-  active_.try_emplace(pool.id, pool.table);
+  activate(pool);
   const TrackedKeys::State state{
       .version = found.is_present ? std::optional(found.version) : std::nullopt,
       .expires_at_ms = found.is_present ? found.expires_at_ms : 0};
   if (!keys_.add(pool.id, key, state, {session.id, slot})) return;
-  arm_timer();
+  find_notifiers(pool, key, found, std::nullopt);
+}
 
+void ReplicaTracking::track_waited(cluster::PoolId pool, std::string_view key,
+                                   const std::optional<quorum::FoundState>& found) {
+  const base::Instant now = relay_.turn.now();
+  if (pools_.find(pool) == nullptr || !waited_.may_begin(pool, key, now)) return;
+  activate(pools_[pool]);
+  waited_.begin(pool, key, {.read_at = now, .exists = found && found->is_present});
+  // Without a leader, this proxy would not hear that the slot has other replicas.
+  if (!found || !relay_.facts.has_leader) return waited_.invalidate(pool, key);
+  find_notifiers(pools_[pool], key, *found, now);
+}
+
+void ReplicaTracking::activate(const QuorumPool& pool) {
+  if (active_.empty()) next_test_ = relay_.turn.now() + kTestLinksEvery;
+  active_.try_emplace(pool.id, pool.table);
+}
+
+void ReplicaTracking::find_notifiers(const QuorumPool& pool, std::string_view key,
+                                     const quorum::FoundState& found,
+                                     std::optional<base::Instant> read_at) {
+  arm_timer();
+  const cluster::ReplicaTable& table = *pool.table;
   // While a slot moves, a write needs a majority of the old replicas, too.
   const cluster::ReplicaList& replica_set = table.slot(table.slot_of(key)).replica_set;
   Check& check = checks_.emplace();
   check.pool = pool.id;
   check.key = key;
   check.found = found;
+  check.read_at = read_at;
   check.missing = replica_set.majority();
   std::string request;
   wire::append_command(request, {"GET", std::string(acceptor::kMetaPrefix).append(key)});
@@ -108,7 +131,8 @@ void ReplicaTracking::count_answer(Check& check, bool will_report) {
 
 void ReplicaTracking::judge(Check& check) {
   const bool has_failed = check.open < check.missing;
-  if (has_failed) keys_.invalidate(check.pool, check.key);
+  if (has_failed) invalidate(check.pool, check.key);
+  if (check.missing == 0 && check.read_at) waited_.confirm(check.pool, check.key, *check.read_at);
   if (has_failed || check.missing == 0) checks_.erase(check.id);
 }
 
@@ -126,7 +150,7 @@ bool ReplicaTracking::on_push(link::Link& link, const link::ReplyPiece& piece) {
   }
   for (wire::RespElement element; metas->read(element);) {
     if (!element.text.starts_with(acceptor::kMetaPrefix)) continue;
-    keys_.invalidate(pool, element.text.substr(acceptor::kMetaPrefix.size()));
+    invalidate(pool, element.text.substr(acceptor::kMetaPrefix.size()));
   }
   return true;
 }
@@ -139,14 +163,24 @@ void ReplicaTracking::on_plan() {
   constexpr size_t kTrackedDivisor = 8;
   keys_.set_bound_in_sum(
       std::min(limits::kTrackedBytes / relay_.facts.workers, relay_.memory.share(kTrackedDivisor)));
-  std::erase_if(active_, [this](const auto& one) { return pools_.find(one.first) == nullptr; });
+  std::erase_if(active_, [this](const auto& one) {
+    if (pools_.find(one.first) != nullptr) return false;
+    waited_.invalidate_all(one.first);
+    return true;
+  });
   for (auto& [id, table] : active_) {
     const auto before = std::exchange(table, pools_[id].table);
     if (!has_same_replicas(*before, *table)) invalidate_all(id);
   }
 }
 
+void ReplicaTracking::invalidate(cluster::PoolId pool, std::string_view key) {
+  keys_.invalidate(pool, key);
+  waited_.invalidate(pool, key);
+}
+
 void ReplicaTracking::invalidate_all(cluster::PoolId pool) {
+  waited_.invalidate_all(pool);
   for (const base::SlabId id : keys_.readers_of(pool)) {
     keys_.forget(id);
     if (Session* session = relay_.clients.find_live(id)) queue_.add_all(*session);
@@ -169,13 +203,16 @@ void ReplicaTracking::on_time() {
 }
 
 bool ReplicaTracking::keep_links(cluster::PoolId pool) {
-  const bool is_used = relay_.facts.pool_tracking[pool] != 0;
+  const base::Instant now = relay_.turn.now();
+  const bool has_caches = relay_.facts.pool_tracking[pool] != 0;
+  const bool is_used = waited_.forget_old(pool, now) || has_caches;
   if (!relay_.facts.has_leader) invalidate_all(pool);
   for (const auto& [serial, id] : pools_[pool].backends) {
     link::Link& link = relay_.backends[id].tracking_link();
     if (!is_used) {
       relay_.closer.give_up(link);
-    } else if (link.state() == link::LinkState::kReady && link.pendings().empty()) {
+    } else if (link.state() == link::LinkState::kReady && link.pendings().empty() &&
+               (has_caches || now >= link.times.last_received + kSilenceForWaiters)) {
       ask_to_track(relay_, link, *this);
     }
   }

@@ -1,5 +1,5 @@
-// ReplicaTracking: learns when a key changes that a client of a quorum pool has cached. The
-// replicas report the changes themselves, so it does not matter which proxy writes.
+// ReplicaTracking: learns when a key changes that a client of a quorum pool has cached, or waits
+// for. The replicas report the changes themselves, so it does not matter which proxy writes.
 //
 //   direct read finds version v ──► the reply leaves; TrackedKeys has the key
 //                               └─► GET of the key's meta, on the tracking link of each replica
@@ -22,11 +22,13 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "consensus/base/slab.h"
 #include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/common/unchanged_keys.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
 #include "proxy/redis/pushes/tracked_keys.h"
 #include "proxy/redis/quorum/quorum_pools.h"
@@ -35,12 +37,22 @@ namespace quorate::redis {
 
 class ReplicaTracking final : public Receiver {
  public:
-  ReplicaTracking(Core& relay, QuorumPools& pools, InvalidationQueue& queue, TrackedKeys& keys)
-      : Receiver(relay.receivers), relay_(relay), pools_(pools), queue_(queue), keys_(keys) {}
+  ReplicaTracking(Core& relay, QuorumPools& pools, InvalidationQueue& queue, TrackedKeys& keys,
+                  UnchangedKeys& waited)
+      : Receiver(relay.receivers),
+        relay_(relay),
+        pools_(pools),
+        queue_(queue),
+        keys_(keys),
+        waited_(waited) {}
 
   /// Tracks the key whose state `found` is in the reply `slot` of the session.
   void track(Session& session, uint32_t slot, std::string_view key,
              const quorum::FoundState& found);
+  /// Tracks a key that commands wait for, if UnchangedKeys wants that. `found` is the result of a
+  /// read that has just ended; it is empty if the replicas did not agree.
+  void track_waited(cluster::PoolId pool, std::string_view key,
+                    const std::optional<quorum::FoundState>& found);
 
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend&, const link::Pending& pending, RequestEnd) override;
@@ -58,17 +70,24 @@ class ReplicaTracking final : public Receiver {
     cluster::PoolId pool{};
     std::string key;
     quorum::FoundState found;
-    uint32_t missing = 0;  ///< the notifiers that a majority still needs
-    uint32_t open = 0;     ///< the replicas that have not answered
+    std::optional<base::Instant> read_at;  ///< set by track_waited()
+    uint32_t missing = 0;                  ///< the notifiers that a majority still needs
+    uint32_t open = 0;                     ///< the replicas that have not answered
   };
 
+  /// Keeps the pool's tracking links open and tested.
+  void activate(const QuorumPool& pool);
+  void find_notifiers(const QuorumPool& pool, std::string_view key, const quorum::FoundState& found,
+                      std::optional<base::Instant> read_at);
+  void invalidate(cluster::PoolId pool, std::string_view key);
   /// Returns the backend's tracking link, or nullptr if that link takes no request now.
   link::Link* link_to(link::Backend& backend);
   void count_answer(Check& check, bool will_report);
   /// Ends the check if its outcome is certain.
   void judge(Check& check);
   void invalidate_all(cluster::PoolId pool);
-  /// Returns false if no client of the pool tracks, and closes its links. Otherwise tests them.
+  /// Returns false if no client of the pool tracks or waits, and closes its links. Otherwise tests
+  /// them.
   bool keep_links(cluster::PoolId pool);
   void arm_timer();
 
@@ -76,6 +95,7 @@ class ReplicaTracking final : public Receiver {
   QuorumPools& pools_;
   InvalidationQueue& queue_;
   TrackedKeys& keys_;
+  UnchangedKeys& waited_;
   // The pools whose tracking links are in use, and the table that names their keys' notifiers.
   std::map<cluster::PoolId, std::shared_ptr<const cluster::ReplicaTable>> active_;
   // The Link::opening() on which each backend has last confirmed CLIENT TRACKING ON.
