@@ -20,7 +20,7 @@ using wire::CommandFlag;
 RedisDialect::RedisDialect(Core& relay)
     : relay_(relay),
       shared_(
-          relay, [this](auto&&... result) { quorum_blocking_.on_tried(result...); },
+          relay, [this](auto&&... result) { blocking_.quorum_tries.on_reply(result...); },
           [this](auto... answer) { blocking_.key_checks.on_answer(answer...); }) {}
 
 [[gnu::always_inline]] inline bool RedisDialect::forward_at_once(Session& session,
@@ -175,9 +175,8 @@ std::string_view RedisDialect::closing_error(link::ClientLimit limit) const {
 
 void RedisDialect::next_step(Session& session) {
   if (session.has_topics_left()) return connection_.pubsub.next_step(session);
-  if (session.blocked->spec != nullptr) return blocking_.pops.next(session);
-  if (session.blocked->pops.empty()) return blocking_.steps.next(session);
-  quorum_blocking_.try_to_pop(session);
+  if (session.blocked->is_wait) return blocking_.steps.next_of_wait(session);
+  blocking_.pops.next(session);
 }
 
 void RedisDialect::forget(Session& session) {
@@ -190,7 +189,7 @@ bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pendin
                           std::string_view reply) {
   if (pending.shape == relay::kLeasedGet)
     return filters_.lease_waits.take_reply(session, link, reply);
-  if (pending.shape == relay::kPop) return blocking_.pops.on_reply(session, reply);
+  if (pending.shape == relay::kPop) return blocking_.shard_tries.on_reply(session, reply);
   if (pending.is_blocking) return blocking_.unblocker.replace_reply(session, pending, reply);
   if (InvalidationQueue::hides_own_writes(session))
     shared_.invalidation_queue.note_write(session, link, reply);

@@ -45,7 +45,6 @@
 #include "proxy/redis/links/reauthenticator.h"
 #include "proxy/redis/parts/connection_families.h"
 #include "proxy/redis/parts/filters.h"
-#include "proxy/redis/quorum/quorum_blocking.h"
 #include "proxy/redis/quorum/quorum_data_commands.h"
 #include "proxy/redis/quorum/quorum_router.h"
 #include "proxy/redis/quorum/quorum_scripts.h"
@@ -87,7 +86,7 @@ class RedisDialect final : public relay::Dialect {
   bool repeat(Session& session, link::Link& link, const link::Pending& pending,
               std::string_view reply) override;
   std::string_view reply_of_pop(const Session& session, std::string_view piece) override {
-    return blocking_.pops.reply_of(session, piece);
+    return blocking_.shard_tries.reply_of(session, piece);
   }
   void append_end(std::string& out, const link::Backend& backend, const link::Pending&,
                   RequestEnd end) override {
@@ -207,8 +206,6 @@ class RedisDialect final : public relay::Dialect {
                                            connection_.exec_replies}};
   QuorumScripts quorum_scripts_{{relay_, shared_.quorum_driver, shared_.replies, data_.scripts,
                                  quorum_commands_, shared_.script_gate}};
-  QuorumBlocking quorum_blocking_{{relay_, shared_.key_waiters, shared_.quorum_driver,
-                                   blocking_.rounds, blocking_.key_search, shared_.replies}};
 
   Filters filters_{relay_, shared_, data_};
 
@@ -226,7 +223,7 @@ class RedisDialect final : public relay::Dialect {
                         filters_.write_filter, shared_.workload}};
   Router router_{{relay_, shared_, data_, blocking_, connection_}};
   QuorumRouter quorum_router_{{relay_, shared_.replies, quorum_commands_, quorum_transactions_,
-                               quorum_scripts_, quorum_blocking_, router_}};
+                               quorum_scripts_, blocking_.commands, router_}};
   Dispatcher dispatcher_{{relay_, shared_, data_, connection_, filters_, router_, quorum_router_}};
 };
 

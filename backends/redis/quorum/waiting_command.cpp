@@ -26,6 +26,18 @@ size_t behind_keys(std::span<const std::string_view> args) {
   return 3 + base::parse_integer<size_t>(args[2]).value_or(0);
 }
 
+/// Returns the encoded value of a field of a map (RESP2 or RESP3), or "".
+std::string_view field_of(std::string_view map, std::string_view name) {
+  wire::RespCursor cursor(map);
+  wire::RespElement element;
+  if (!cursor.read(element)) return {};
+  while (cursor.read(element)) {
+    const std::string_view value = cursor.skip();
+    if (element.text == name) return value;
+  }
+  return {};
+}
+
 /// Parses "XREAD [COUNT n] [BLOCK ms] STREAMS key … id …". `head` holds the arguments before
 /// STREAMS, without the option BLOCK.
 struct StreamRead {
@@ -164,6 +176,22 @@ std::optional<std::string_view> last_id_in(std::string_view reply) {
   if (name == std::string_view::npos) return std::nullopt;
   const size_t begin = reply.find("\r\n", name + kName.size()) + 2;
   return reply.substr(begin, reply.find("\r\n", begin) - begin);
+}
+
+std::string_view group_of(std::span<const std::string> args) {
+  return std::find_if(args.begin(), args.end() - 2,
+                      [](const std::string& word) { return wire::is_option(word, "GROUP"); })[1];
+}
+
+bool has_delivered_all(std::string_view reply, std::string_view group) {
+  const auto last_id = wire::text_of_bulk(field_of(reply, "last-generated-id"));
+  wire::RespCursor groups(field_of(reply, "groups"));
+  if (wire::RespElement header; !last_id || !groups.read(header)) return false;
+  for (std::string_view one = groups.skip(); !one.empty(); one = groups.skip()) {
+    if (wire::text_of_bulk(field_of(one, "name")) == group)
+      return wire::text_of_bulk(field_of(one, "last-delivered-id")) == last_id;
+  }
+  return false;
 }
 
 void append_with_key(std::string_view key, std::string_view reply, std::string& out) {

@@ -43,6 +43,10 @@ bool reads_from_now(std::span<const std::string_view> args);
 /// Returns the last ID in a reply of XINFO STREAM (RESP2 or RESP3), "0-0" if the stream does not
 /// exist, or nullopt for any other error.
 std::optional<std::string_view> last_id_in(std::string_view reply);
+/// Returns the consumer group of a valid XREADGROUP.
+std::string_view group_of(std::span<const std::string> args);
+/// Returns true if a reply of XINFO STREAM FULL shows that `group` has got the last entry.
+bool has_delivered_all(std::string_view reply, std::string_view group);
 /// Appends the reply of a non-blocking pop in the form of the blocking pop, in RESP3.
 void append_with_key(std::string_view key, std::string_view reply, std::string& out);
 

@@ -24,6 +24,7 @@ DispatchResult Blocking::block(const Command& command) {
     session.closing = true;
     return kDone;
   }
+  if (relay_.pools[session.pool].plan->is_quorum()) return pops_.block(command);
   const wire::KeyWalk keys(command.spec, command.arguments);
   // The command has no key or invalid arguments, so any server can answer.
   if (keys.empty() && !needs_default_shard(*relay_.pools[session.pool].plan, command))
@@ -31,7 +32,7 @@ DispatchResult Blocking::block(const Command& command) {
   bool crosses = false;
   link::Backend& backend = *backend_of_keys(relay_, command, crosses);
   const bool is_from_any_key = has_trait(command.spec.id, wire::CommandTrait::kFromAnyKey);
-  if ((!crosses || is_from_any_key) && pops_.takes(command)) return pops_.block(command);
+  if ((!crosses || is_from_any_key) && pops_.needs_markers(command)) return pops_.block(command);
   const bool elsewhere = session.pin != nullptr && session.pin->backend() != backend.number();
   if (elsewhere && !session.holds_pin) {  // the replies on the old pinned link come first
     return Wait::kAnswered;
@@ -40,7 +41,12 @@ DispatchResult Blocking::block(const Command& command) {
   if (!is_from_any_key || session.holds_pin) {
     return replies_.refuse(session, kCrossSlot);
   }
-  return block_on_several(command);
+  // Any server refuses the timeout before it reads a key.
+  if (!timeout_of(command.spec.id, command.arguments))
+    return block_on_one(command, any_to_wait_on(session));
+  if (const auto error = error_of_pop(command.spec.id, command.arguments))
+    return replies_.refuse(session, *error);
+  return pops_.block(command);
 }
 
 DispatchResult Blocking::wait_for_replicas(const Command& command) {
@@ -69,7 +75,7 @@ DispatchResult Blocking::wait_for_replicas(const Command& command) {
   blocked->is_wait = true;
   blocked->least.assign(is_waitaof(arguments) ? 2 : 1, INT64_MAX);
   rounds_.begin(session, std::move(blocked), *timeout, false);
-  steps_.next(session);
+  steps_.next_of_wait(session);
   return kDone;
 }
 
@@ -112,31 +118,6 @@ DispatchResult Blocking::block_on_one(const Command& command, link::Backend& bac
   relay_.requests.forward_blocking(session, changed.empty() ? command.raw : changed,
                                    {.is_write = is_write, .detail = session.database}, until);
   if (session.has_left) unblocker_.stop_waiting(session);
-  return kDone;
-}
-
-DispatchResult Blocking::block_on_several(const Command& command) {
-  Session& session = command.session;
-  const CommandSpec& spec = command.spec;
-  const Arguments arguments = command.arguments;
-  PoolRuntime& pool = relay_.pools[session.pool];
-  const wire::KeyWalk keys(spec, arguments);
-  const auto timeout = timeout_of(spec.id, arguments);
-  if (!timeout) {  // any server refuses the timeout before it reads a key
-    return block_on_one(command, any_to_wait_on(session));
-  }
-  if (const auto error = error_of_pop(spec.id, arguments)) return replies_.refuse(session, *error);
-  if (session.slots.in_flight() != 0) return Wait::kAnswered;
-  auto blocked = std::make_unique<BlockedCommand>();
-  for (const auto key : keys) {
-    link::Backend& backend = relay_.backends.for_key(pool, arguments[key.index]);
-    if (const Stop stop = databases_.require(session, backend)) return *stop;
-    blocked->keys.emplace_back(arguments[key.index]);
-    blocked->first_option = key.index + 1;
-  }
-  blocked->words.assign(arguments.begin(), arguments.end());
-  rounds_.begin(session, std::move(blocked), *timeout, true);
-  steps_.next(session);
   return kDone;
 }
 

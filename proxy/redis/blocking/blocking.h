@@ -3,8 +3,8 @@
 //
 // If all keys belong to one backend, the command goes there unchanged, on a pinned link, and the
 // backend applies the timeout. The session dispatches nothing meanwhile. Its socket is still read,
-// so that no element is popped for a client that has left. With several backends, BlockingSteps
-// continues the command. Under consistency "all", ShardPops has the pops.
+// so that no element is popped for a client that has left. A pop on several backends, under
+// consistency "all" or in a quorum pool waits in the proxy (pops.h).
 //
 // WAIT and WAITAOF first wait for the client's replies, and are sent behind a mark (write_marks.h).
 #pragma once
@@ -14,7 +14,7 @@
 #include "proxy/redis/blocking/blocking_rounds.h"
 #include "proxy/redis/blocking/blocking_steps.h"
 #include "proxy/redis/blocking/last_stream_ids.h"
-#include "proxy/redis/blocking/shard_pops.h"
+#include "proxy/redis/blocking/pops.h"
 #include "proxy/redis/blocking/unblocker.h"
 #include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/common/command.h"
@@ -34,7 +34,7 @@ struct BlockingDependencies {
   WriteMarks& marks_;
   BlockingSteps& steps_;
   Unblocker& unblocker_;
-  ShardPops& pops_;
+  Pops& pops_;
   LastStreamIds& last_ids_;
 };
 
@@ -55,7 +55,6 @@ class Blocking : BlockingDependencies {
   /// backend of its WATCH comes first.
   link::Backend& any_to_wait_on(const Session& session);
   DispatchResult block_on_one(const Command& command, link::Backend& backend);
-  DispatchResult block_on_several(const Command& command);
 };
 
 }  // namespace quorate::redis

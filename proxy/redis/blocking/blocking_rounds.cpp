@@ -36,16 +36,27 @@ void BlockingRounds::send_blocking(Session& session, std::string_view bytes,
 }
 
 void BlockingRounds::end(Session& session, std::string_view reply) {
-  waiters_.remove(session);
-  const auto blocked = std::move(session.blocked);
-  relay_.pools.restore_pool(session);
+  const auto blocked = release(session);
   relay_.output.answer(session, blocked->slot, reply, blocked->is_silent);
 }
 
-void BlockingRounds::dispatch_again(Session& session) {
+bool BlockingRounds::end_if_left(Session& session) {
+  if (!session.has_left) return false;
+  session.closing = true;
+  end(session, {});
+  return true;
+}
+
+std::unique_ptr<session::BlockedCommand> BlockingRounds::release(Session& session) {
+  queues_.remove(session);
   waiters_.remove(session);
-  const auto blocked = std::move(session.blocked);
+  auto blocked = std::move(session.blocked);
   relay_.pools.restore_pool(session);
+  return blocked;
+}
+
+void BlockingRounds::dispatch_again(Session& session) {
+  const auto blocked = release(session);
   const std::vector<std::string_view> words(blocked->words.begin(), blocked->words.end());
   const wire::CommandSpec* spec = wire::find_command(words.front());  // WAITAOF has none
   const Milliseconds left =
@@ -113,9 +124,7 @@ void BlockingRounds::on_reply(link::Link& link, link::Pending& pending,
   }
   pending.kind = link::PendingKind::kClient;
   pending.shape = session->blocked->is_silent ? relay::kSilent : relay::kAsIs;
-  waiters_.remove(*session);
-  session->blocked.reset();
-  relay_.pools.restore_pool(*session);
+  release(*session);
   link::ReplyPiece shown = piece;
   shown.bytes += part.without;
   shown.size -= part.without;

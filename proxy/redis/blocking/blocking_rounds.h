@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "proxy/redis/blocking/blocking_timeouts.h"
+#include "proxy/redis/blocking/pop_queues.h"
 #include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/relay_names.h"
 
@@ -26,8 +27,12 @@ class BlockingRounds final : public Receiver {
   /// Decides on the first piece of a step's reply.
   using Judge = std::function<RoundPart(Session&, const link::Pending&, const link::ReplyPiece&)>;
 
-  BlockingRounds(Core& relay, KeyWaiters& waiters, Judge judge)
-      : Receiver(relay.receivers), relay_(relay), waiters_(waiters), judge_(std::move(judge)) {}
+  BlockingRounds(Core& relay, KeyWaiters& waiters, PopQueues& queues, Judge judge)
+      : Receiver(relay.receivers),
+        relay_(relay),
+        waiters_(waiters),
+        queues_(queues),
+        judge_(std::move(judge)) {}
 
   /// Makes `blocked` the session's command, and opens its slot. The session's next commands wait
   /// for end(). A `timeout` of zero means no limit.
@@ -40,6 +45,10 @@ class BlockingRounds final : public Receiver {
                      base::Instant until);
   /// Ends session.blocked with `reply`.
   void end(Session& session, std::string_view reply);
+  /// Returns false if the client is still there. Otherwise ends the command and closes the session.
+  bool end_if_left(Session& session);
+  /// Takes session.blocked from the session and from all queues, and leaves its slot as it is.
+  std::unique_ptr<session::BlockedCommand> release(Session& session);
   /// Returns false if the session's blocking request has already been sent. Otherwise closes the
   /// pinned link: a plain blocking command ends with `reply`, and session.blocked gets its next
   /// step.
@@ -67,6 +76,7 @@ class BlockingRounds final : public Receiver {
 
   Core& relay_;
   KeyWaiters& waiters_;
+  PopQueues& queues_;
   const Judge judge_;
 };
 

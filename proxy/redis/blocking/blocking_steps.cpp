@@ -54,12 +54,11 @@ void append_part(const BlockedCommand& blocked, std::string& out) {
 
 }  // namespace
 
-void BlockingSteps::next(Session& session) {
+void BlockingSteps::next_of_wait(Session& session) {
   const BlockedCommand& blocked = *session.blocked;
   if (session.pin != nullptr) return;  // a step is not answered yet
   if (blocked.is_cut_short()) return rounds_.end_unblocked(session);
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout) return end_waiting(session);
-  if (!blocked.is_wait) return next_of_pop(session);
   for (; blocked.next < blocked.backends.size(); ++session.blocked->next) {
     link::Backend& backend =
         relay_.primaries.primary_of(relay_.backends[blocked.backends[blocked.next]]);
@@ -69,20 +68,6 @@ void BlockingSteps::next(Session& session) {
     return;
   }
   end_waiting(session);
-}
-
-void BlockingSteps::next_of_pop(Session& session) {
-  const BlockedCommand& blocked = *session.blocked;
-  if (blocked.rounds > 0 && relay_.turn.now() >= blocked.deadline) return end_waiting(session);
-  if (blocked.is_asleep) return;
-  switch (search_.advance(session)) {
-    case KeySearch::Result::kTry: return send_poll(session);
-    case KeySearch::Result::kWait: return;
-    case KeySearch::Result::kNothing: break;
-  }
-  if (!session.has_left) return waiters_.sleep(session);
-  session.closing = true;
-  rounds_.end(session, {});
 }
 
 bool BlockingSteps::pin(Session& session, link::Backend& backend) {
@@ -239,7 +224,6 @@ void BlockingSteps::send_wait(Session& session) {
 
 void BlockingSteps::end_waiting(Session& session) {
   const BlockedCommand& blocked = *session.blocked;
-  if (!blocked.is_wait) return rounds_.end(session, wire::null_array(is_resp3(session)));
   text_.clear();
   // After CLIENT UNBLOCK, nothing is known about the backends that were not asked.
   const bool is_known = blocked.next != 0 && blocked.next == blocked.backends.size();

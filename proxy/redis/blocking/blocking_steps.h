@@ -1,16 +1,7 @@
 // BlockingSteps: the steps of a blocking command that involves several backends (session.blocked).
 //
-// A pop runs in rounds, and no server blocks for it:
-//
-//   1. KeySearch names the first key that may have an element.
-//   2. A poll tries that key and its neighbours on the same backend, with MULTI, BLPOP, EXEC.
-//      Inside MULTI the pop does not block, and its reply keeps its shape. If the poll gets
-//      nothing, the round goes on with step 1.
-//   3. After the last key, the command sleeps in KeyWaiters, without a link, until one of its keys
-//      exists. Then the next round begins.
-//
-// Only one poll is in flight, so the command never pops two elements, and an earlier key wins. No
-// round begins after the client has left. Clients are served in no fixed order.
+// The try of a pop (pops.h) is a *poll* of one key and its neighbours on the same backend, with
+// MULTI, BLPOP, EXEC. Inside MULTI the pop does not block, and its reply keeps its shape.
 //
 // A poll that a node of a Redis Cluster redirects has popped nothing. Its first key is then polled
 // alone on the named node.
@@ -24,7 +15,6 @@
 #include "proxy/redis/blocking/blocking_rounds.h"
 #include "proxy/redis/blocking/key_search.h"
 #include "proxy/redis/blocking/write_marks.h"
-#include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/forwarder.h"
 
@@ -32,7 +22,6 @@ namespace quorate::redis {
 
 struct BlockingStepsDependencies {
   Core& relay_;
-  KeyWaiters& waiters_;
   BlockingRounds& rounds_;
   KeySearch& search_;
   Forwarder& forwarder_;
@@ -44,8 +33,9 @@ class BlockingSteps : BlockingStepsDependencies {
   explicit BlockingSteps(const BlockingStepsDependencies& dependencies)
       : BlockingStepsDependencies(dependencies) {}
 
-  /// Sends the next step of session.blocked, or ends the command.
-  void next(Session& session);
+  /// Sends the next step of WAIT or WAITAOF, or ends the command.
+  void next_of_wait(Session& session);
+  void send_poll(Session& session);
   /// Returns the meaning of a step's reply, and schedules the next step if the command continues.
   RoundPart on_reply(Session& session, const link::Pending& pending, const link::ReplyPiece& piece);
 
@@ -53,11 +43,9 @@ class BlockingSteps : BlockingStepsDependencies {
   /// The kind of a step, in Pending::opcode.
   enum Step : uint16_t { kSelected, kQueued, kExecuted, kReplicas };
 
-  void next_of_pop(Session& session);
   /// Returns true if session.pin leads to `backend`. Otherwise the command waits or has ended.
   bool pin(Session& session, link::Backend& backend);
   void refuse(Session& session, const link::Backend& backend, PinResult result);
-  void send_poll(Session& session);
   /// Returns false if the error of a poll is no redirection. Otherwise the round goes on.
   bool follow(Session& session, std::string_view error);
   /// Asks whether the backend has the session's database. While the command slept, the backend may
@@ -66,7 +54,7 @@ class BlockingSteps : BlockingStepsDependencies {
   /// Returns true if the server of the session's pinned link is no longer its shard's primary.
   bool is_from_former_primary(const Session& session, std::string_view reply) const;
   void send_wait(Session& session);
-  /// Ends a pop with nil, and WAIT with its count.
+  /// Ends WAIT with its count.
   void end_waiting(Session& session);
 
   std::string text_;  // scratch buffer

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <span>
 
+#include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
@@ -63,12 +64,18 @@ PopQueues::Queue& PopQueues::queue_of(Name name) {
   return queue;
 }
 
-void PopQueues::add(Session& session, Type type, std::string_view group) {
+void PopQueues::add(Session& session) {
+  const session::BlockedCommand& blocked = *session.blocked;
+  const bool is_list = blocked.spec->categories.has(wire::AclCategory::kList);
+  const Type type = blocked.reads_streams ? Type::kStream
+                    : is_list             ? Type::kList
+                                          : Type::kSortedSet;
+  const std::string_view group = blocked.reads_streams ? group_of(blocked.words) : "";
   Waiter& waiter = waiters_[session.id.place];
-  waiter.ticket = session.blocked->ticket;
+  waiter.ticket = blocked.ticket;
   // The answer to one check comes behind all earlier invalidations of that backend.
   std::set<cluster::BackendId> asked;
-  for (const std::string& key : session.blocked->keys) {
+  for (const std::string& key : blocked.keys) {
     Queue& queue = queue_of(
         {session.pool, key, link::database_of(session.database), type, std::string(group)});
     ++queue.users;

@@ -1,4 +1,4 @@
-// PopQueues: the keys that the pops of ShardPops wait for, each with its queue of sleeping
+// PopQueues: the keys that the pops of an "all" pool wait for, each with its queue of sleeping
 // sessions.
 //
 // A *check* reads a key's length on a link with CLIENT TRACKING. So the server reports the key's
@@ -53,9 +53,8 @@ class PopQueues final : public Receiver {
 
   bool has_room(size_t keys) const { return places_ + keys <= limits::kWaitedKeys; }
   bool contains(const Session& session) const { return waiters_.contains(session.id.place); }
-  /// Checks the keys of session.blocked, and schedules the session when is_checked(). `group` is
-  /// the consumer group of a stream.
-  void add(Session& session, Type type, std::string_view group);
+  /// Checks the keys of session.blocked, and schedules the session when is_checked().
+  void add(Session& session);
   /// Forgets the session's command, if it was added.
   void remove(const Session& session);
 

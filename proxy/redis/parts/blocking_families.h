@@ -10,7 +10,7 @@
 #include "proxy/redis/blocking/key_poller.h"
 #include "proxy/redis/blocking/key_search.h"
 #include "proxy/redis/blocking/last_stream_ids.h"
-#include "proxy/redis/blocking/shard_pops.h"
+#include "proxy/redis/blocking/pops.h"
 #include "proxy/redis/blocking/unblocker.h"
 #include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/migration/interrupter.h"
@@ -24,15 +24,19 @@ struct BlockingFamilies {
   Core& relay;
   SharedParts& shared;
 
-  BlockingRounds rounds{relay, shared.key_waiters,
+  BlockingRounds rounds{relay, shared.key_waiters, queues,
                         std::bind_front(&BlockingSteps::on_reply, &steps)};
   KeyChecks key_checks{relay, shared.quorum_driver.operations()};
   KeySearch key_search{relay, key_checks};
   KeyPoller key_poller{relay, shared.key_waiters, key_checks, shared.quorum_driver.tracking()};
   WriteMarks marks{relay, rounds};
-  BlockingSteps steps{{relay, shared.key_waiters, rounds, key_search, shared.forwarder, marks}};
+  BlockingSteps steps{{relay, rounds, key_search, shared.forwarder, marks}};
   Unblocker unblocker{relay, rounds};
-  ShardPops pops{relay, shared.key_waiters, rounds, shared.databases};
+  PopQueues queues{relay, std::bind_front(&ShardTries::send, &shard_tries)};
+  ShardTries shard_tries{relay, queues};
+  QuorumTries quorum_tries{relay, shared.quorum_driver.operations(), rounds};
+  Pops pops{{relay, shared.replies, shared.databases, rounds, shared.key_waiters, key_search,
+             queues, shard_tries, quorum_tries, steps}};
   LastStreamIds last_ids{relay};
   Blocking commands{{relay, shared.invalidations, rounds, shared.replies, shared.databases, marks,
                      steps, unblocker, pops, last_ids}};

@@ -28,7 +28,7 @@ DispatchResult QuorumRouter::route(const Command& command) {
   if (const Stop stop = quorum_transactions_.intercept(command)) return *stop;
   if (const Stop stop = quorum_scripts_.intercept(command)) return *stop;
   if (kills_script(spec.id)) return router_.route(command);
-  if (waits(spec.id, command.arguments)) return quorum_blocking_.block(command);
+  if (waits(spec.id, command.arguments)) return blocking_.block(command);
   if (spec.id == wire::RedisCommand::kWait) {
     Session& session = command.session;
     if (session.slots.in_flight() != 0) return Wait::kAnswered;

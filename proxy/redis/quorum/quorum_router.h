@@ -2,10 +2,10 @@
 // refused before anything is sent, with an error that names the consistency mode.
 #pragma once
 
+#include "proxy/redis/blocking/blocking.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/quorum/quorum_blocking.h"
 #include "proxy/redis/quorum/quorum_data_commands.h"
 #include "proxy/redis/quorum/quorum_scripts.h"
 #include "proxy/redis/quorum/quorum_transactions.h"
@@ -19,7 +19,7 @@ struct QuorumRouterDependencies {
   QuorumDataCommands& quorum_commands_;
   QuorumTransactions& quorum_transactions_;
   QuorumScripts& quorum_scripts_;
-  QuorumBlocking& quorum_blocking_;
+  Blocking& blocking_;
   Router& router_;
 };
 

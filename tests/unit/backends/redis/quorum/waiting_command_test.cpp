@@ -49,4 +49,16 @@ TEST_CASE("the last ID of a stream is found in what XINFO told") {
   CHECK(!last_id_in("%1\r\n$6\r\nlength\r\n:1\r\n"));
 }
 
+TEST_CASE("a group has got everything only if its own last ID is that of the stream") {
+  const std::string reply =
+      "%3\r\n$17\r\nlast-generated-id\r\n$3\r\n2-1\r\n$7\r\nentries\r\n*1\r\n$6\r\ngroups\r\n"
+      "$6\r\ngroups\r\n*2\r\n"
+      "%2\r\n$4\r\nname\r\n$4\r\nlate\r\n$17\r\nlast-delivered-id\r\n$3\r\n1-1\r\n"
+      "*4\r\n$4\r\nname\r\n$4\r\ndone\r\n$17\r\nlast-delivered-id\r\n$3\r\n2-1\r\n";
+  CHECK(has_delivered_all(reply, "done"));
+  CHECK(!has_delivered_all(reply, "late"));
+  CHECK(!has_delivered_all(reply, "none"));
+  CHECK(!has_delivered_all("-ERR no such key\r\n", "done"));
+}
+
 }  // namespace quorate::redis
