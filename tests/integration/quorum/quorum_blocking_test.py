@@ -8,6 +8,7 @@ import time
 
 import harness
 from harness import effort, slow, wait_until
+from harness.job_queues import calls
 from harness.quorum import QuorumTest
 from harness.resp import Error, Resp, encode
 
@@ -234,6 +235,33 @@ class BlockingPops(QuorumTest):
                 self.assertTrue(client.at_end())
                 other.ask("RPUSH", "q", "y")
                 self.assertEqual(other.ask("LPOP", "q"), b"y")
+
+    def test_idle_waiters_are_not_polled_and_get_what_is_pushed_at_another_proxy(self):
+        (a, b), servers = self.quorum(proxies="ab")
+        pusher = self.enterContext(Resp(b.proxy.address()))
+        pusher.ask("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
+        kinds = [
+            (("BRPOP", "none", "q", 0), ("LPUSH", "q", "x")),
+            (("XREAD", "BLOCK", 0, "STREAMS", "t", "$"), ("XADD", "t", "*", "f", "x")),
+            (("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "s", ">"), ("XADD", "s", "*", "f", "x")),
+        ]
+        waiters = [self.enterContext(Resp(a.proxy.address())) for _ in kinds]
+        for waiter, (wait, _) in zip(waiters, kinds):
+            waiter.send(*wait)
+        self.wait_for([a], len(kinds))
+
+        def is_quiet():
+            """Each check or try reads with MGET."""
+            before = calls(servers)
+            time.sleep(0.5)  # ten pauses of a waiter that polls
+            return (calls(servers) - before)["mget"] == 0
+
+        wait_until(is_quiet, "the checks to end", 20)
+        # Without a report of the replicas, the next check would come after 30 s.
+        for waiter, (_, push) in zip(waiters, kinds):
+            waiter.socket.settimeout(15)
+            pusher.ask(*push)
+            self.assertIn(b"x", waiter.read_raw())
 
     def test_client_unblock_ends_it(self):
         members, _ = self.quorum(proxies="a")

@@ -9,6 +9,7 @@ import time
 import harness
 from discovery.redis_nodes import RedisNodes
 from harness import effort, slow, wait_until
+from harness.job_queues import calls
 from harness.quorum import QuorumTest
 from harness.resp import Resp
 
@@ -93,17 +94,6 @@ class ManyQueues:
         self.assertLessEqual(used["brpop"] + used["rpop"], 12)
         # Each of two workers may wake a client, which then checks all keys itself.
         self.assertLess(used["exists"], 2 * (self.CHECKS_PER_SECOND * seconds + 6 * len(QUEUES)))
-
-
-def calls(servers):
-    """Returns how often the servers have executed each command."""
-    counts = collections.Counter()
-    for server in servers:
-        with Resp(server.address) as direct:
-            for line in direct.ask("INFO", "commandstats").decode().splitlines()[1:]:
-                name, figures = line.removeprefix("cmdstat_").split(":calls=")
-                counts[name] += int(figures.split(",")[0])
-    return counts
 
 
 class ThreeBackends(ManyQueues, harness.Test):

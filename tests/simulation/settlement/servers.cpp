@@ -81,6 +81,8 @@ std::string Servers::answer(Socket& socket, const Words& words) {
     if (connection.is_tracking) connection.tracked.insert(words[1]);
     return integer(server.lists[words[1]].size());
   }
+  if (connection.is_tracking && (name.ends_with("subscribe") || name == "pubsub"))
+    return answer_standby(socket, words);
   if (name == "subscribe") {
     connection.channel = words[1];
     return "*3\r\n" + bulk(name) + bulk(words[1]) + integer(1);
@@ -96,6 +98,29 @@ std::string Servers::answer(Socket& socket, const Words& words) {
   return "+OK\r\n";
 }
 
+std::string Servers::answer_standby(Socket& socket, const Words& words) {
+  std::set<std::string>& channels = connections_[&socket].resp3_channels;
+  const bool counts = words[0] == "pubsub";
+  std::string reply = counts ? "*" + std::to_string(2 * (words.size() - 2)) + "\r\n" : "";
+  for (size_t i = counts ? 2 : 1; i < words.size(); ++i) {
+    if (words[0] == "subscribe") channels.insert(words[i]);
+    if (words[0] == "unsubscribe") channels.erase(words[i]);
+    if (!counts) reply += ">3\r\n" + bulk(words[0]);
+    reply += bulk(words[i]);
+    reply += integer(counts ? subscribers(socket.backend, words[i]) : channels.size());
+  }
+  return reply;
+}
+
+size_t Servers::subscribers(uint32_t server, const std::string& channel) const {
+  size_t count = 0;
+  for (const auto& [socket, connection] : connections_) {
+    if (socket->backend == server && !socket->ended)
+      count += connection.resp3_channels.count(channel);
+  }
+  return count;
+}
+
 std::string Servers::write(uint32_t server, const Words& words) {
   const bool is_publish = words[0] == "publish";
   if (words[0] == "lpop" && all[server].lists[words[1]].empty()) return "$-1\r\n";
@@ -104,10 +129,12 @@ std::string Servers::write(uint32_t server, const Words& words) {
     if (socket->backend != server || socket->ended) continue;
     if (is_publish && connection.channel == words[1])
       socket->to_relay += "*3\r\n" + bulk("message") + bulk(words[1]) + bulk(words[2]);
+    if (is_publish && connection.resp3_channels.contains(words[1]))
+      socket->to_relay += ">3\r\n" + bulk("message") + bulk(words[1]) + bulk(words[2]);
     if (connection.tracked.erase(words[1]) != 0)
       socket->to_relay += ">2\r\n" + bulk("invalidate") + "*1\r\n" + bulk(words[1]);
   }
-  if (is_publish) return integer(0);
+  if (is_publish) return integer(subscribers(server, words[1]));
   auto& list = all[server].lists[words[1]];
   if (words[0] == "rpush") {
     list.push_back(words[2].substr(0, words[2].find(' ')));  // without a large value's padding

@@ -50,11 +50,15 @@ class Servers {
     std::string channel;
     bool is_tracking = false;
     std::set<std::string> tracked;
+    std::set<std::string> resp3_channels;
     std::optional<std::vector<Words>> queued;
     bool is_aborted = false;
   };
 
   std::string answer(simulation::Socket& socket, const Words& words);
+  /// Answers the SUBSCRIBE, UNSUBSCRIBE or PUBSUB NUMSUB of a link for waits.
+  std::string answer_standby(simulation::Socket& socket, const Words& words);
+  size_t subscribers(uint32_t server, const std::string& channel) const;
   /// Returns the reply. Executes RPUSH, LPOP or PUBLISH.
   std::string write(uint32_t server, const Words& words);
 
