@@ -59,8 +59,11 @@ class Standbys(FaultsTest):
             self.wait_for_one_active(waiting)
 
     @slow
-    def test_several_keys_and_streams_wake_few_proxies_too(self):
+    def test_several_keys_wake_few_proxies_too(self):
         self.assert_few_checks(self.start(12, "BLMPOP", 0, 2, "urgent", "jobs", "RIGHT"), LPUSH, "llen", keys=2)
+
+    @slow
+    def test_a_stream_wakes_few_proxies_too(self):
         read = ("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "BLOCK", 0, "STREAMS", "stream", ">")
         self.assert_few_checks(self.start(12, *read), ("XADD", "stream", "*", "f", "x"), "xinfo|groups")
 
