@@ -250,6 +250,7 @@ void Standbys::on_counted(link::Link& link, const link::Pending& pending, std::s
   wire::RespElement count;
   std::string chosen;
   if (!cursor.read(count)) return;
+  // Valkey 9.1 may overstate a count above 0. Too few are woken then, and they wake the rest.
   while (cursor.read(channel) && cursor.read(count)) {
     const uint64_t workers = base::parse_integer<uint64_t>(count.text).value_or(0);
     if (workers < (chosen.empty() ? own + 1 : pending.slot)) break;

@@ -1,5 +1,6 @@
 """Under consistency "all", one proxy reacts to a new job, and the others stand by."""
 
+import re
 import time
 
 import harness
@@ -11,15 +12,16 @@ from harness.shard_faults import FaultsTest, ask
 BRPOP = ("BRPOP", "jobs", 0)
 LPUSH = ("LPUSH", "jobs", "x")
 CHECK_INTERVAL = 0.9  # seconds: kTrackedKeyInterval of pop_queues.cpp
+STANDBY_CHANNELS = 14  # the active worker also has that of the claims
 
 
 class Standbys(FaultsTest):
-    def start(self, sidecars, *command, clients=1):
+    def start(self, sidecars, *command, clients=1, **settings):
         """Returns the consumers, when their proxies have agreed on the active one."""
         self.groups = self.shard_servers()
-        (self.voter,) = self.found_with_shards(self.groups)
+        (self.voter,) = self.found_with_shards(self.groups, **settings)
         self.primary = self.primary_of(self.voter, self.groups[0])
-        pool = {"consistency": "all", "backends": [[server.address for server in self.groups[0]]]}
+        pool = {"consistency": "all", "backends": [[server.address for server in self.groups[0]]], **settings}
         members = [self.join(f"s{number}", [self.voter], pool, role="observer") for number in range(sidecars)]
         for member in members:
             member.proxy.wait_until_ready()
@@ -29,12 +31,15 @@ class Standbys(FaultsTest):
         self.wait_for_one_active(sidecars)
         return consumers
 
-    def subscribers(self, end):
-        channels = ask(self.primary, "PUBSUB", "CHANNELS", "~q:e:w*" + end)
-        return sum(ask(self.primary, "PUBSUB", "NUMSUB", *channels)[1::2])
-
     def wait_for_one_active(self, waiting):
-        wait_until(lambda: (self.subscribers(":"), self.subscribers("!")) == (waiting, 1), "one to be active")
+        wanted = [STANDBY_CHANNELS] * (waiting - 1) + [STANDBY_CHANNELS + 1]
+
+        def channels():
+            """PUBSUB NUMSUB of Valkey 9.1 may count too many."""
+            counts = map(int, re.findall(rb" sub=(\d+)", ask(self.primary, "CLIENT", "LIST")))
+            return sorted(count for count in counts if count >= STANDBY_CHANNELS)
+
+        wait_until(lambda: channels() == wanted, "one to be active")
 
     def assert_few_checks(self, consumers, push, check, keys=1):
         """Without standbys, each of the proxies checks at least once for each job."""
@@ -66,6 +71,15 @@ class Standbys(FaultsTest):
     def test_a_stream_wakes_few_proxies_too(self):
         read = ("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "BLOCK", 0, "STREAMS", "stream", ">")
         self.assert_few_checks(self.start(12, *read), ("XADD", "stream", "*", "f", "x"), "xinfo|groups")
+
+    @slow
+    def test_the_subscriptions_keep_in_step_with_the_sync_markers_of_several_users(self):
+        users = "user default on nopass ~* &* +@all\nuser bank on >secret ~bank:* +@read\n"
+        consumers = self.start(4, *BRPOP, users=users)
+        self.assert_few_checks(consumers, LPUSH, "llen")
+        self.wait_for_one_active(4)
+        for member in consumers.members.values():
+            self.assertEqual(member.proxy.metric("quorate_backend_reply_mismatches_total"), 0)
 
     @slow
     def test_a_standby_gets_the_job_if_the_active_proxy_is_frozen_or_dead(self):
