@@ -59,6 +59,8 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
                                 .evidence_cleared = backend->evidence_cleared});
   }
   for (const auto& [id, session] : map.sessions) {
+    // An observer owns no slots, so its coming and going must not change the table.
+    if (session.member == MemberId{} && !session.coordinator) continue;
     table->sessions_.push_back({.id = id,
                                 .name = session.name,
                                 .address = session.address,

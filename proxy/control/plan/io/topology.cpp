@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 namespace quorate::control {
 
@@ -14,9 +15,22 @@ constexpr auto kGiveTheSamePlan = [](const auto& old_entry, const auto& new_entr
   if (old.epoch != new_entry.second.epoch || old.spec.is_quorum()) return false;
   cluster::Pool pool = new_entry.second;
   pool.orphans = old.orphans;
+  // The end of an observer's session changes these two.
+  for (size_t i = 0; i < std::min(pool.shards.size(), old.shards.size()); ++i)
+    pool.shards[i].writers_known_since = old.shards[i].writers_known_since;
+  for (size_t i = 0; i < std::min(pool.losses.records.size(), old.losses.records.size()); ++i)
+    pool.losses.records[i].proof.knows_writers = old.losses.records[i].proof.knows_writers;
   if (pool.migration && old.migration) pool.migration->progress = old.migration->progress;
   return pool == old;
 };
+
+std::vector<cluster::Session> without_observers(const cluster::ClusterMap& map) {
+  std::vector<cluster::Session> sessions;
+  for (const auto& [id, session] : map.sessions) {
+    if (session.member != cluster::MemberId{} || session.coordinator) sessions.push_back(session);
+  }
+  return sessions;
+}
 
 }  // namespace
 
@@ -41,7 +55,7 @@ bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
   return !std::ranges::equal(before->pools, map_->pools, kGiveTheSamePlan) ||
          !std::ranges::equal(before->backends, map_->backends, is_the_same) ||
          before->cluster_version != map_->cluster_version || before->cluster != map_->cluster ||
-         (before->sessions != map_->sessions && has_replicas()) ||
+         (has_replicas() && without_observers(*before) != without_observers(*map_)) ||
          (lists_proxies && before->members != map_->members);
 }
 
