@@ -2,12 +2,30 @@
 //
 // At an entry or a snapshot that this program is too old for, the member stops applying
 // (upgrading.cpp).
+#include <algorithm>
+
 #include "consensus/base/assert.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/group/group.h"
 #include "consensus/group/mutation.h"
 
 namespace quorate::group {
+namespace {
+
+/// Returns true if the change alters nothing by which another observer serves its clients.
+bool is_about_one_observer(const cluster::ClusterMap& map, const cluster::Change& change) {
+  if (const auto* open = std::get_if<cluster::OpenSession>(&change))
+    return open->member == MemberId{} && !open->coordinator;
+  if (const auto* note = std::get_if<cluster::NoteOwnWrites>(&change)) return note->missing.empty();
+  const auto* end = std::get_if<cluster::EndSession>(&change);
+  if (end == nullptr) return std::holds_alternative<cluster::NotePolicies>(change);
+  const auto session = map.sessions.find(end->session);
+  const auto is_its = [end](const auto& lease) { return lease.second.holder == end->session; };
+  return session != map.sessions.end() && session->second.member == MemberId{} &&
+         !session->second.coordinator && std::ranges::none_of(map.leases, is_its);
+}
+
+}  // namespace
 
 void Group::take_committed(raft::Output& output) {
   if (output.restore != nullptr) restore(*output.restore);
@@ -37,8 +55,9 @@ void Group::restore(const raft::Snapshot& snapshot) {
 
 void Group::apply(const raft::EntryRef& entry) {
   ASSERT(entry->index == map_.index + 1);
+  bool is_urgent = true;
   if (const auto* command = std::get_if<raft::Command>(&entry->data)) {
-    apply_command(*entry, command->bytes);
+    is_urgent = apply_command(*entry, command->bytes);
     if (outdated_) return;
   } else if (const auto* members = std::get_if<raft::Configuration>(&entry->data)) {
     cluster::apply(map_, entry->index, *members);
@@ -52,20 +71,23 @@ void Group::apply(const raft::EntryRef& entry) {
     }
   }
   map_.index = entry->index;
-  feed_.append(entry);
+  feed_.append(entry, is_urgent);
 }
 
-void Group::apply_command(const raft::Entry& entry, const std::string& bytes) {
+/// Returns true if the observers need the entry at once.
+bool Group::apply_command(const raft::Entry& entry, const std::string& bytes) {
   const auto read = cluster::read_committed(map_, bytes, process_.program);
   if (!read) {
     if (!mutated(Mutation::kSkipUnknownChange)) become_outdated(read.error());
-    return;
+    return true;
   }
   const std::optional<cluster::Change>& change = read.value();
   if (!change) {
-    return note(EventKind::kRejected, "entry " + std::to_string(entry.index) +
-                                          " needs a newer version than the cluster uses");
+    note(EventKind::kRejected,
+         "entry " + std::to_string(entry.index) + " needs a newer version than the cluster uses");
+    return true;
   }
+  const bool is_urgent = !is_about_one_observer(map_, *change);
   const std::string text = cluster::describe(map_, change.value());
   const auto result = cluster::apply(map_, entry.index, change.value());
   const auto proposed = proposed_.find(entry.index);
@@ -76,7 +98,7 @@ void Group::apply_command(const raft::Entry& entry, const std::string& bytes) {
     if (pending != nullptr) {
       pending->applied = Refused{Refused::Reason::kRejected, result.error().text};
     }
-    return;
+    return is_urgent;
   }
   map_changed_ = true;
   if (leads_ && entry.term == term_ && std::holds_alternative<cluster::FoundCluster>(*change)) {
@@ -95,6 +117,7 @@ void Group::apply_command(const raft::Entry& entry, const std::string& bytes) {
   if (pending != nullptr) {
     pending->applied = Done{entry.index, result.value().id, result.value().epoch};
   }
+  return is_urgent;
 }
 
 void Group::watch_map() {

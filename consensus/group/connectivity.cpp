@@ -34,4 +34,16 @@ cluster::MembersByBackend Connectivity::answering_others(const cluster::ClusterM
   return answering;
 }
 
+std::vector<std::string> Connectivity::overloaded_observers() const {
+  std::vector<std::string> names;
+  for (const auto& [id, state] : members) {
+    for (const ObserverHealth& observer : state.observers) {
+      if (std::ranges::any_of(observer.health.incidents, &IncidentSummary::is_overload))
+        names.push_back(observer.name);
+    }
+  }
+  std::ranges::sort(names);
+  return names;
+}
+
 }  // namespace quorate::group

@@ -22,6 +22,9 @@ inline constexpr size_t kMaxSummaryIncidents = 8;
 inline constexpr size_t kMaxSummaryTextBytes = 512;
 inline constexpr size_t kMaxSummaryObservers = 8;
 
+/// IncidentSummary::what of a proxy that its host does not run in time. All releases say it so.
+inline constexpr const char* kRunsLate = "runs late";
+
 /// An incident of one proxy, in the words of its own status.
 struct IncidentSummary {
   std::string pool{};  ///< empty if the incident concerns the proxy itself
@@ -30,6 +33,7 @@ struct IncidentSummary {
   std::string why{};
   std::string next{};
 
+  bool is_overload() const { return !is_down && what == kRunsLate; }
   bool operator==(const IncidentSummary&) const = default;
 };
 
@@ -105,6 +109,8 @@ struct Connectivity {
   /// Returns voters_answered_by() for each backend that has answered a voter other than `self`.
   cluster::MembersByBackend answering_others(const cluster::ClusterMap& map,
                                              raft::MemberId self) const;
+  /// Returns the sorted names of some observers that their hosts do not run in time.
+  std::vector<std::string> overloaded_observers() const;
   bool operator==(const Connectivity&) const = default;
 };
 

@@ -67,12 +67,16 @@ void EjectionVote::follow(const cluster::ClusterMap& map, Instant now) {
     one.since = now;
     one.held = false;
   }
-  for (const auto& [id, session] : map.sessions) heard_.try_emplace(id, LastContact{now, 0});
+  for (const auto& [id, session] : map.sessions)
+    heard_.try_emplace(id, LastContact{.when = now, .member = session.member});
   for (const auto& [id, lease] : map.leases) renewed_.try_emplace(id, now);
 }
 
 void EjectionVote::extend_timeouts(Duration gap) {
-  for (auto& [id, contact] : heard_) contact.when += gap;
+  for (auto& [id, contact] : heard_) {
+    contact.when += gap;
+    contact.reported += gap;
+  }
   for (auto& [id, when] : renewed_) when += gap;
 }
 
@@ -89,17 +93,20 @@ void EjectionVote::on_report(MemberId from, const HealthReport& report, Instant 
     if (seen < known.seen) continue;
     known = {summary.failures, summary.answers, seen, summary.run_id};
   }
+  // The sender's own session comes last.
+  const auto own =
+      heard_.find(report.sessions.empty() ? SessionId{} : report.sessions.back().session);
+  const SessionId reporter =
+      own != heard_.end() && own->second.member == from ? own->first : SessionId{};
   for (const SessionContact& session : report.sessions) {
-    heard(session.session, now - session.age, session.confirmed);
+    const auto found = heard_.find(session.session);
+    if (found == heard_.end()) continue;
+    LastContact& contact = found->second;
+    contact.when = std::max(contact.when, now - session.age);
+    contact.confirmed = std::max(contact.confirmed, session.confirmed);
+    contact.reported = now;
+    contact.reporter = reporter;
   }
-}
-
-void EjectionVote::heard(SessionId session, Instant when, Index confirmed) {
-  const auto found = heard_.find(session);
-  if (found == heard_.end()) return;
-  LastContact& contact = found->second;
-  contact.when = std::max(contact.when, when);
-  contact.confirmed = std::max(contact.confirmed, confirmed);
 }
 
 void EjectionVote::renewed(cluster::LeaseId lease, Instant now) {
@@ -228,15 +235,30 @@ void EjectionVote::judge_backends(const cluster::ClusterMap& map,
   }
 }
 
+Instant EjectionVote::end_of(const cluster::ClusterMap& map,
+                             const cluster::Session& session) const {
+  const LastContact& contact = heard_.at(session.id);
+  if (session.ttl_ms != 0) {
+    return contact.when +
+           std::min<Duration>(milliseconds(session.ttl_ms), cluster::kLongestSessionExpiry);
+  }
+  const Duration timeout = options_.session_timeout * multiplier_;
+  if (map.cluster_version < 4 || session.member != MemberId{} || session.coordinator)
+    return contact.when + timeout;
+  // The observer's connection has closed, and it has not come to any voter since. A voter that has
+  // restarted reports under another session, so its observers have the longer time to move.
+  const auto voter = heard_.find(contact.reporter);
+  if (voter != heard_.end() && voter->second.reported > contact.reported + timeout)
+    return contact.reported + timeout;
+  return contact.when + std::max(timeout, options_.observer_session_timeout);
+}
+
 void EjectionVote::judge_sessions(const cluster::ClusterMap& map, Instant now,
                                   std::vector<Proposal>& proposals) {
   for (const auto& [id, session] : map.sessions) {
     if (proposed_.contains(id)) continue;
     const bool optional = session.ttl_ms != 0;
-    const Duration time =
-        optional ? std::min<Duration>(milliseconds(session.ttl_ms), cluster::kLongestSessionExpiry)
-                 : options_.session_timeout * multiplier_;
-    const Instant end = heard_.at(id).when + time;
+    const Instant end = end_of(map, session);
     if (now <= end) {
       wake_at(end + Duration(1));
       continue;

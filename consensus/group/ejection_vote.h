@@ -9,7 +9,8 @@
 //    repeated ejections without a steady period, the backend also waits for a doubling backoff.
 //  - Voters that may not connect to a pool (cluster/pool_access.h) do not count for its backends.
 //  - A session ends when no voter has had a message from its process within the timeout. Here a
-//    delayed report counts from its arrival: in doubt, the process is alive.
+//    delayed report counts from its arrival: in doubt, the process is alive. An observer has a
+//    longer timeout, unless its voter still reports and has lost it.
 // A new leader starts without evidence and restarts all timeouts. Time during which the leader was
 // stalled (paused, swapped out) does not count towards a timeout.
 #pragma once
@@ -51,7 +52,6 @@ class EjectionVote {
   void set_multiplier(uint32_t multiplier) { multiplier_ = multiplier; }
   /// REQUIRES: the report answers a ReportRequest of this leadership, sent at `stamp`.
   void on_report(MemberId from, const HealthReport& report, Instant stamp, Instant now);
-  void heard(SessionId session, Instant when, Index confirmed);
   void renewed(cluster::LeaseId lease, Instant now);
 
   // ---- Conclusions.
@@ -100,6 +100,7 @@ class EjectionVote {
                       Instant now, std::vector<Proposal>& proposals);
   void judge_sessions(const cluster::ClusterMap& map, Instant now,
                       std::vector<Proposal>& proposals);
+  Instant end_of(const cluster::ClusterMap& map, const cluster::Session& session) const;
   void judge_leases(const cluster::ClusterMap& map, Instant now, std::vector<Proposal>& proposals);
   void wake_at(Instant when) { next_deadline_ = std::min(next_deadline_, when); }
 
@@ -108,7 +109,10 @@ class EjectionVote {
   std::map<BackendSerial, Ballot> ballots_;
   struct LastContact {
     Instant when{};
-    Index confirmed = 0;  ///< 0 until this leader gets a report about the session
+    Index confirmed = 0;   ///< 0 until this leader gets a report about the session
+    MemberId member{};     ///< see cluster::Session
+    Instant reported{};    ///< the arrival of the last report that has named the session
+    SessionId reporter{};  ///< the own session of that report's sender, or 0
   };
   std::map<SessionId, LastContact> heard_;
   std::map<cluster::LeaseId, Instant> renewed_;

@@ -11,8 +11,19 @@ namespace {
 
 constexpr Duration kMinInterval = std::chrono::milliseconds(10);
 constexpr Duration kMaxInterval = std::chrono::seconds(60);
-/// An observer is disconnected after this many intervals of silence.
-constexpr int kObserverTimeoutIntervals = 20;
+/// A cached snapshot is replaced after this many entries, because each new observer applies them.
+constexpr Index kMaxEntriesAfterSnapshot = 256;
+
+/// Returns the silence after which an observer is disconnected.
+Duration timeout_for(Duration interval) {
+  return std::min(20 * interval, 4 * interval + std::chrono::seconds(2));
+}
+
+/// The observers form ten groups that take turns, so that one pass serves many but not all.
+Instant next_turn(ConnectionId connection, Duration interval, Instant now) {
+  const Duration phase = interval / 10 * static_cast<int>(number(connection) % 10);
+  return now + interval - (now.time_since_epoch() + phase) % interval;
+}
 
 Bytes shared(const VoterMessage& message) {
   return std::make_shared<const std::string>(encode(message));
@@ -21,7 +32,7 @@ Bytes shared(const VoterMessage& message) {
 }  // namespace
 
 void Feed::restart(Index index) {
-  base_ = index;
+  base_ = urgent_ = index;
   log_.clear();
   log_bytes_ = 0;
   messages_.clear();
@@ -29,7 +40,7 @@ void Feed::restart(Index index) {
   all_ready_ = true;
 }
 
-void Feed::append(raft::EntryRef entry) {
+void Feed::append(raft::EntryRef entry, bool is_urgent) {
   ASSERT(entry->index == last() + 1);
   log_bytes_ += raft::cost(*entry);
   log_.push_back(std::move(entry));
@@ -39,16 +50,18 @@ void Feed::append(raft::EntryRef entry) {
     ++base_;
   }
   messages_.clear();
+  if (!is_urgent) return;
+  urgent_ = last();
   all_ready_ = true;
 }
 
 void Feed::on_connected(ConnectionId connection, const cluster::Program& program, Instant now) {
+  on_lost(connection);
   Observer& observer = observers_[connection];
-  observer = Observer{};
   observer.program = program;
-  observer.heard = observer.last_keepalive = now;
+  observer.heard = now;
   observer.interval = options_.keepalive_interval;
-  next_keepalive_ = std::min(next_keepalive_, now + observer.interval * kObserverTimeoutIntervals);
+  next_pass_ = std::min(next_pass_, now + timeout_for(observer.interval));
   if (observers_.size() > options_.max_observers) close(connection, Goodbye::Reason::kTooMany);
 }
 
@@ -62,6 +75,7 @@ void Feed::on_lost(ConnectionId connection) {
   const auto found = observers_.find(connection);
   if (found == observers_.end()) return;
   if (found->second.subscribed && found->second.session == SessionId{}) ++left_without_session_;
+  if (found->second.session != SessionId{}) --with_session_;
   observers_.erase(found);
 }
 
@@ -94,16 +108,22 @@ bool Feed::subscribe(ConnectionId connection, const Subscribe& message,
   }
   observer.subscribed = true;
   observer.name = message.name;
-  observer.interval = std::clamp(message.interval, kMinInterval, kMaxInterval);
-  observer.heard = now;
-  observer.last_keepalive = now - observer.interval;  // the first Keepalive is due
   // An index is valid only within its generation. An observer that is ahead waits for this voter.
   const bool known = message.index > 0 && message.generation == map.generation &&
                      message.cluster == map.cluster && message.index >= base_;
   observer.next = known ? message.index + 1 : 0;
   observer.confirmed_index = message.index;
+  return set_interval(connection, message.interval, now);
+}
+
+bool Feed::set_interval(ConnectionId connection, Duration interval, Instant now) {
+  const auto found = observers_.find(connection);
+  if (found == observers_.end()) return true;
+  Observer& observer = found->second;
+  if (!observer.subscribed) return false;
+  observer.interval = std::clamp(interval, kMinInterval, kMaxInterval);
+  observer.heard = observer.next_keepalive = now;
   ready_.insert(connection);
-  next_keepalive_ = std::min(next_keepalive_, now);
   return true;
 }
 
@@ -116,6 +136,8 @@ bool Feed::confirm(ConnectionId connection, const Confirm& message, Instant now)
   observer.confirmed = std::max(observer.confirmed, message.messages);
   observer.confirmed_index = message.index;
   if (observer.session != message.session) {
+    if (observer.session == SessionId{}) ++with_session_;
+    if (message.session == SessionId{}) --with_session_;
     observer.session = message.session;
     news_ = true;
   }
@@ -123,28 +145,65 @@ bool Feed::confirm(ConnectionId connection, const Confirm& message, Instant now)
   return true;
 }
 
-void Feed::send(ConnectionId connection, const VoterMessage& message) {
-  if (observers_.contains(connection)) sent_.push_back({connection, shared(message)});
+void Feed::answer(ConnectionId connection, const ProposeEnd& message) {
+  const auto found = observers_.find(connection);
+  if (found == observers_.end()) return;
+  sent_.push_back({connection, shared(message)});
+  found->second.due = last();
+  ready_.insert(connection);
 }
 
 // ---- Sending.
 
 void Feed::pump(const cluster::ClusterMap& map, const Leadership& leadership, Instant now) {
-  if (std::exchange(all_ready_, false)) {
-    for (auto& [id, observer] : observers_) pump_one(id, observer, map);
+  keepalive_ = nullptr;
+  if (std::exchange(told_, leadership) != leadership) {
+    for (auto& [id, observer] : observers_) observer.next_keepalive = now;
+    all_ready_ = true;
+  }
+  if (std::exchange(all_ready_, false) || now >= next_pass_) {
+    pump_all(map, now);
   } else {
     for (const ConnectionId id : ready_) {
       const auto found = observers_.find(id);
-      if (found != observers_.end()) pump_one(id, found->second, map);
+      if (found != observers_.end()) pump_one(id, found->second, map, now);
     }
   }
   ready_.clear();
-  if (now >= next_keepalive_ || leadership != told_) send_keepalives(leadership, now);
-  told_ = leadership;
 }
 
-void Feed::pump_one(ConnectionId id, Observer& observer, const cluster::ClusterMap& map) {
+void Feed::pump_all(const cluster::ClusterMap& map, Instant now) {
+  next_pass_ = base::kNever;
+  std::vector<ConnectionId> silent;
+  for (auto& [id, observer] : observers_) {
+    const Instant deadline = observer.heard + timeout_for(observer.interval);
+    if (now > deadline) {
+      silent.push_back(id);
+      continue;
+    }
+    next_pass_ = std::min(next_pass_, deadline + Duration(1));
+    pump_one(id, observer, map, now);
+  }
+  // Not every observer's deadline may cause a pass over all observers.
+  next_pass_ = std::max(next_pass_, now + kMinInterval / 2);
+  for (const ConnectionId id : silent) close(id, Goodbye::Reason::kProtocol);
+}
+
+void Feed::pump_one(ConnectionId id, Observer& observer, const cluster::ClusterMap& map,
+                    Instant now) {
   if (!observer.subscribed) return;
+  const bool needs_keepalive = now >= observer.next_keepalive;
+  if (needs_keepalive) observer.due = last();
+  send_entries(id, observer, map);
+  if (needs_keepalive) {
+    if (keepalive_ == nullptr) keepalive_ = shared(Keepalive{last(), told_.term, told_.leader});
+    sent_.push_back({id, keepalive_});
+    observer.next_keepalive = next_turn(id, observer.interval, now);
+  }
+  next_pass_ = std::min(next_pass_, observer.next_keepalive);
+}
+
+void Feed::send_entries(ConnectionId id, Observer& observer, const cluster::ClusterMap& map) {
   while (observer.sent - observer.confirmed < options_.feed_in_flight) {
     // An observer needs a snapshot if its next entry is no longer kept.
     if (observer.snapshot == nullptr && observer.next <= base_) begin_snapshot(observer, map);
@@ -158,7 +217,7 @@ void Feed::pump_one(ConnectionId id, Observer& observer, const cluster::ClusterM
         observer.next = observer.snapshot->index + 1;
         observer.snapshot = nullptr;
       }
-    } else if (observer.next <= last()) {
+    } else if (observer.next <= std::max(urgent_, observer.due)) {
       const Message& message = changes_from(observer.next);
       sent_.push_back({id, message.bytes});
       observer.next = message.last + 1;
@@ -172,7 +231,8 @@ void Feed::pump_one(ConnectionId id, Observer& observer, const cluster::ClusterM
 void Feed::begin_snapshot(Observer& observer, const cluster::ClusterMap& map) {
   // The cached snapshot must reach the kept entries, and not be older than the observer's map.
   const Index wanted = std::min(std::max(base_, observer.confirmed_index), map.index);
-  if (snapshot_ == nullptr || snapshot_->index < wanted) {
+  if (snapshot_ == nullptr || snapshot_->index < wanted ||
+      snapshot_->index + kMaxEntriesAfterSnapshot < map.index) {
     snapshot_ = std::make_shared<const Snapshot>(Snapshot{map.index, cluster::encode(map)});
   }
   observer.snapshot = snapshot_;
@@ -201,27 +261,6 @@ const Feed::Message& Feed::changes_from(Index first) {
   return message;
 }
 
-void Feed::send_keepalives(const Leadership& leadership, Instant now) {
-  const Bytes bytes = shared(Keepalive{last(), leadership.term, leadership.leader});
-  next_keepalive_ = base::kNever;
-  std::vector<ConnectionId> silent;
-  for (auto& [id, observer] : observers_) {
-    const Instant deadline = observer.heard + observer.interval * kObserverTimeoutIntervals;
-    if (now > deadline) silent.push_back(id);
-    next_keepalive_ = std::min(next_keepalive_, deadline + Duration(1));
-    if (!observer.subscribed) continue;
-    if (now >= observer.last_keepalive + observer.interval || leadership != told_) {
-      sent_.push_back({id, bytes});
-      observer.last_keepalive = now;
-    }
-    next_keepalive_ = std::min(next_keepalive_, observer.last_keepalive + observer.interval);
-  }
-  // Batch the beats, so that not every observer's deadline causes a pass over all observers.
-  next_keepalive_ = std::max(next_keepalive_, now + kMinInterval);
-  for (const ConnectionId id : silent) close(id, Goodbye::Reason::kProtocol);
-  if (observers_.empty()) next_keepalive_ = base::kNever;
-}
-
 // ---- Link states.
 
 void Feed::on_health(ConnectionId connection, HealthSummary health) {
@@ -245,17 +284,31 @@ void Feed::share(const std::shared_ptr<const Connectivity>& table) {
   }
 }
 
-std::vector<ObserverHealth> Feed::health() const {
+std::vector<ObserverHealth> Feed::health() {
+  constexpr size_t kMaxOverloaded = 3;
+  const auto is_well = [](const Observer& one) {
+    return one.health.incidents.empty() && !one.health.pools.empty();
+  };
+  // Each other choice goes to all observers. So it stays, and the newest will probably stay
+  // longest.
+  const bool keeps_choice = observers_.contains(well_) && is_well(observers_.at(well_));
+  if (!keeps_choice) well_ = {};
+  std::vector<ObserverHealth> overloaded;
   std::vector<ObserverHealth> some;
-  const Observer* well = nullptr;
   for (const auto& [id, observer] : observers_) {
-    if (observer.health.incidents.empty()) {
-      if (well == nullptr && !observer.health.pools.empty()) well = &observer;
-    } else if (some.size() + 1 < kMaxSummaryObservers) {
-      some.push_back({observer.name, {.incidents = {observer.health.incidents.front()}}});
-    }
+    if (!keeps_choice && is_well(observer)) well_ = id;
+    const std::vector<IncidentSummary>& all = observer.health.incidents;
+    const auto overload = std::ranges::find_if(all, &IncidentSummary::is_overload);
+    if (overload != all.end() && overloaded.size() < kMaxOverloaded)
+      overloaded.push_back({observer.name, {.incidents = {*overload}}});
+    const auto other = std::ranges::find_if_not(all, &IncidentSummary::is_overload);
+    if (other != all.end() && some.size() < kMaxSummaryObservers)
+      some.push_back({observer.name, {.incidents = {*other}}});
   }
-  if (well != nullptr) some.push_back({well->name, well->health});
+  some.resize(std::min(some.size(), kMaxSummaryObservers - 1 - overloaded.size()));
+  some.insert(some.end(), overloaded.begin(), overloaded.end());
+  if (const auto well = observers_.find(well_); well != observers_.end())
+    some.push_back({well->second.name, well->second.health});
   return some;
 }
 

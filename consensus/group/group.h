@@ -46,11 +46,10 @@ namespace quorate::group {
 
 struct GroupStatus {
   raft::Status raft;
-  SessionId session{};                    ///< this process's session, or 0
-  std::vector<ObserverStatus> observers;  ///< the observers connected to this voter
-  std::vector<SessionStatus> sessions;    ///< empty unless this member leads
+  SessionId session{};  ///< this process's session, or 0
   bool leads = false;
-  bool removed = false;                         ///< this member is not in the group any more
+  bool removed = false;  ///< this member is not in the group any more
+  bool has_observer_without_session = false;
   uint64_t observers_left_without_session = 0;  ///< see Feed::left_without_session()
 };
 
@@ -124,6 +123,12 @@ class Group {
   SessionId session() const { return session_; }
   const raft::Configuration& configuration() const { return raft_.configuration(); }
   GroupStatus status() const;
+  /// Returns the observers that are connected to this voter.
+  std::vector<ObserverStatus> observers() const { return feed_.status(); }
+  /// Returns no session unless this member leads.
+  std::vector<SessionStatus> sessions() const {
+    return leads_ ? ejection_vote_.sessions() : std::vector<SessionStatus>{};
+  }
   void check_invariants() const;
 
   // ---- Releases (upgrading.cpp).
@@ -197,7 +202,7 @@ class Group {
   void take_committed(raft::Output& output);
   void restore(const raft::Snapshot& snapshot);
   void apply(const raft::EntryRef& entry);
-  void apply_command(const raft::Entry& entry, const std::string& bytes);
+  bool apply_command(const raft::Entry& entry, const std::string& bytes);
   void watch_map();
   void maybe_take_snapshot();
 
@@ -279,6 +284,7 @@ class Group {
   Index inherited_ = 0;  ///< the end of the log when this member began to lead
   Instant next_report_request_ = base::kNever;
   std::optional<LastReportRequest> last_report_request_;
+  Instant next_report_of_news_{};
   bool report_wanted_ = false;
   bool decision_wanted_ = false;
   Instant next_version_note_{};

@@ -142,6 +142,7 @@ struct Format {
   static void fields(auto& io, Is<Confirm> auto& m) { io(m.messages, m.index, m.session); }
   static void fields(auto& io, Is<Propose> auto& m) { io(m.request, m.what); }
   static void fields(auto& io, Is<FailureReport> auto& m) { io(m.backend, m.failures); }
+  static void fields(auto& io, Is<SetInterval> auto& m) { io(m.interval); }
 
   // ---- From a voter to its observer.
 

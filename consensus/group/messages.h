@@ -143,8 +143,14 @@ struct FailureReport {
   uint32_t failures = 0;
 };
 
+/// Replaces Subscribe::interval. The voter answers with a Keepalive. Needs cluster version 4.
+struct SetInterval {
+  Duration interval{};
+};
+
 /// An observer sends its HealthSummary whenever that changes, if the voter knows cluster version 3.
-using ObserverMessage = std::variant<Subscribe, Confirm, Propose, FailureReport, HealthSummary>;
+using ObserverMessage =
+    std::variant<Subscribe, Confirm, Propose, FailureReport, HealthSummary, SetInterval>;
 
 // ---- From a voter to its observer.
 

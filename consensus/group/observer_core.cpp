@@ -11,6 +11,7 @@ namespace {
 using Reason = Refused::Reason;
 
 constexpr Duration kSessionRetryInterval = std::chrono::milliseconds(200);
+constexpr int kMaxDoublings = 4;
 
 }  // namespace
 
@@ -22,7 +23,9 @@ ObserverCore::ObserverCore(ProcessInfo process, const Options& options,
       now_(now),
       voters_(std::move(voters)),
       next_try_(now),
-      behind_since_(now) {}
+      behind_since_(now) {
+  interval_ = wanted_interval();
+}
 
 // ---- Time.
 
@@ -30,8 +33,7 @@ void ObserverCore::on_time(Instant now) {
   ASSERT(now >= now_);
   now_ = now;
   if (link_ == Link::kNone && now >= next_try_) connect();
-  if (link_ == Link::kConnecting && now > heard_ + timeout()) leave("connect timed out");
-  if (link_ == Link::kOpen && now > heard_ + timeout()) leave("the voter stopped responding");
+  if (link_ != Link::kNone && now > deadline_of_link()) check_link();
   if (link_ == Link::kOpen && now >= next_confirm_) confirm();
   expire_requests();
   want_session();
@@ -39,7 +41,7 @@ void ObserverCore::on_time(Instant now) {
 }
 
 Instant ObserverCore::next_deadline() const {
-  Instant next = link_ == Link::kNone ? next_try_ : heard_ + timeout() + Duration(1);
+  Instant next = link_ == Link::kNone ? next_try_ : deadline_of_link() + Duration(1);
   if (link_ == Link::kOpen) next = std::min(next, next_confirm_);
   for (const auto& [number, pending] : pending_) next = std::min(next, pending.deadline);
   return next;
@@ -101,10 +103,17 @@ void ObserverCore::finish(uint64_t number, Outcome outcome) {
   if (const auto* done = std::get_if<Done>(&outcome)) {
     session_index_ = done->index;
     session_refusal_.clear();
+    busy_refusals_ = 0;
     return;
   }
   next_session_try_ = now_ + kSessionRetryInterval;
   const auto* refused = std::get_if<Refused>(&outcome);
+  // Thousands of observers may be waiting for their turn.
+  if (refused != nullptr && refused->reason == Reason::kBusy) {
+    busy_refusals_ = std::min(busy_refusals_ + 1, kMaxDoublings);
+    const Duration longest = kSessionRetryInterval * (1 << busy_refusals_);
+    next_session_try_ += Duration(random_.between(0, longest.count()));
+  }
   if (refused == nullptr || refused->reason != Reason::kInvalid) return;
   if (std::exchange(session_refusal_, refused->text) != refused->text) {
     note(EventKind::kSession, "no session: " + refused->text);

@@ -3,6 +3,7 @@
 // The ObserverCore connects to one voter, receives a snapshot of the map and then each change, and
 // uses the same apply() as the voters. If the connection closes or times out, the ObserverCore
 // tries the next voter, and keeps its current map meanwhile. Requests are forwarded to the voter.
+// Each Keepalive is confirmed at once, so no timer fires while the voter is well.
 //
 // The class does no I/O, reads no clock, runs no health checks, and is not thread-safe.
 // subscription.cpp handles the connection and the map; observer_core.cpp handles time, requests and
@@ -62,6 +63,8 @@ class ObserverCore {
   void on_time(Instant now);
   /// Sets what the other proxies learn about this proxy's service.
   void set_health(HealthSummary health);
+  /// An idle observer gets fewer Keepalives, and so needs longer to notice a silent voter.
+  void set_idle(bool is_idle, Instant now);
 
   /// Starts a request. Its outcome appears in exactly one output.
   void request(RequestId id, Request request, Instant now);
@@ -87,8 +90,11 @@ class ObserverCore {
   void connect();
   void lose();
   void leave(const std::string& why);
-  Duration interval() const;
-  Duration timeout() const { return interval() * options_.max_missed_keepalives; }
+  Duration wanted_interval() const;
+  void adjust_interval();
+  Duration timeout() const { return interval_ * options_.max_missed_keepalives; }
+  Instant deadline_of_link() const;
+  void check_link();
   void handle(Piece message);
   void handle(const Changes& message);
   void handle(const Keepalive& message);
@@ -125,8 +131,12 @@ class ObserverCore {
   raft::MemberId voters_id_{};
   cluster::Program voters_program_;
   Link link_ = Link::kNone;
-  bool heard_anything_ = false;  ///< on this connection
-  size_t tries_ = 0;             ///< attempts since a voter last replied
+  const bool goes_backwards_ = random_.below(2) == 0;  ///< through the list of voters
+  bool is_idle_ = false;
+  Duration interval_{};
+  bool has_excused_silence_ = false;  ///< since the last message
+  bool heard_anything_ = false;       ///< on this connection
+  size_t tries_ = 0;                  ///< attempts since a voter last replied
   Instant next_try_{};
   Instant heard_{};  ///< the time of the last message, or the start of the attempt to connect
   Instant led_{};    ///< the last time that the voter knew a leader
@@ -157,6 +167,7 @@ class ObserverCore {
   std::map<uint64_t, Pending> pending_;
   bool session_asked_ = false;
   Instant next_session_try_{};
+  int busy_refusals_ = 0;        ///< in a row
   std::string session_refusal_;  ///< the last refusal, so that it is logged only once
   Index session_index_ = 0;      ///< the session is not expected in the map before this index
 

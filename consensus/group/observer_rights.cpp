@@ -156,7 +156,8 @@ HealthSummary ObserverRights::filter(ConnectionId connection, HealthSummary heal
   health.pools.erase(std::unique(health.pools.begin(), health.pools.end()), health.pools.end());
   for (IncidentSummary& incident : health.incidents) {
     if (is_foreign(incident.pool)) incident.pool.clear();
-    incident.what = incident.is_down ? "refuses commands" : "has an incident";
+    if (!incident.is_overload())
+      incident.what = incident.is_down ? "refuses commands" : "has an incident";
     incident.why = "the words of a proxy that has only observer_secret are not passed on";
     incident.next = "run `quorate status`";
   }

@@ -19,6 +19,9 @@ struct Options {
   /// max_missed_keepalives intervals that an observer needs to leave a silent voter, but lets the
   /// end of a dead proxy's session commit within a second.
   base::Duration session_timeout = std::chrono::milliseconds(700);
+  /// Replaces session_timeout for an observer, from cluster version 4 on. The value exceeds the
+  /// time that an idle observer needs to leave a silent voter, and to connect to the next one.
+  base::Duration observer_session_timeout = std::chrono::seconds(8);
   /// A probe's result stays valid for the probe interval, plus the deadline, plus this time.
   base::Duration evidence_slack = std::chrono::milliseconds(400);
   /// A forwarded request with no reply after this time ends as unknown.
@@ -26,6 +29,8 @@ struct Options {
   /// The keepalive interval between a voter and an observer. An observer without a session, or with
   /// its own TTL, uses five times this interval.
   base::Duration keepalive_interval = std::chrono::milliseconds(100);
+  /// The keepalive interval of an idle observer, from cluster version 4 on.
+  base::Duration idle_keepalive_interval = std::chrono::seconds(1);
   /// An observer switches to another voter after this many intervals of silence.
   int max_missed_keepalives = 4;
   /// The first pause after all voters have been tried. Doubles up to reconnect_backoff_max.
@@ -42,7 +47,7 @@ struct Options {
   size_t feed_bytes = size_t{4} << 20;   ///< the total size of those entries
   size_t feed_message_bytes = 64 << 10;  ///< changes or snapshot data per message
   size_t feed_in_flight = 16;            ///< messages an observer has not confirmed
-  size_t max_observers = 4096;
+  size_t max_observers = cluster::kMaxSessions;
   size_t max_requests = 4096;  ///< unfinished requests per process
 };
 

@@ -252,7 +252,7 @@ void Group::finish(const Origin& origin, Outcome outcome) {
   if (const auto* local = std::get_if<Local>(&origin)) {
     ended_.push_back({local->id, std::move(outcome)});
   } else if (const auto* observer = std::get_if<OfObserver>(&origin)) {
-    feed_.send(observer->connection, ProposeEnd{observer->request, std::move(outcome)});
+    feed_.answer(observer->connection, ProposeEnd{observer->request, std::move(outcome)});
   } else if (const auto* member = std::get_if<OfMember>(&origin)) {
     send(member->member, ForwardEnd{member->life, member->request, std::move(outcome)});
   } else if (const auto* own = std::get_if<Own>(&origin)) {

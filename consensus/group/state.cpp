@@ -163,6 +163,8 @@ bool Group::on_observer_message(ConnectionId connection, std::string_view bytes,
       } else if (feed_.subscribed(connection)) {
         start(origin, propose->what);
       }
+    } else if (const auto* set = std::get_if<SetInterval>(&*message)) {
+      fine = feed_.set_interval(connection, set->interval, now);
     } else if (auto* health = std::get_if<HealthSummary>(&*message)) {
       feed_.on_health(connection, rights_.filter(connection, std::move(*health), map_));
     } else if (rights_.may_report(connection, std::get<FailureReport>(*message).backend, map_)) {
@@ -232,7 +234,11 @@ void Group::finish_event() {
     report_wanted_ = decision_wanted_ = true;
     next_flood_ = now_;
   }
-  if (feed_.take_news()) report_wanted_ = true;
+  // A report names all observers, and thousands of them may come at once.
+  if (now_ >= next_report_of_news_ && feed_.take_news()) {
+    next_report_of_news_ = now_ + options_.report_interval / 4;
+    report_wanted_ = true;
+  }
   if (leads_ && now_ >= next_report_request_) request_reports();
   if (std::exchange(report_wanted_, false)) report();
   if (outdated_) return feed_.part(Goodbye::Reason::kOutdated);
@@ -352,10 +358,9 @@ Instant Group::next_deadline() const {
 GroupStatus Group::status() const {
   return {.raft = raft_.status(),
           .session = session_,
-          .observers = feed_.status(),
-          .sessions = leads_ ? ejection_vote_.sessions() : std::vector<SessionStatus>{},
           .leads = leads_,
           .removed = removed_,
+          .has_observer_without_session = feed_.has_observer_without_session(),
           .observers_left_without_session = feed_.left_without_session()};
 }
 

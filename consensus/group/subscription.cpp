@@ -15,9 +15,54 @@
 namespace quorate::group {
 
 /// Returns the keepalive interval. Only a session without its own TTL needs the short interval.
-Duration ObserverCore::interval() const {
-  const bool often = process_.wants_session && process_.session_ttl_ms == 0;
+Duration ObserverCore::wanted_interval() const {
+  const Duration ttl = std::chrono::milliseconds(process_.session_ttl_ms);
+  const bool often = process_.wants_session && ttl == Duration(0);
+  const bool outlasts_move =
+      often ? !process_.coordinator
+            : !process_.wants_session || ttl >= options_.observer_session_timeout;
+  if (is_idle_ && outlasts_move && map_.cluster_version >= 4)
+    return options_.idle_keepalive_interval;
   return options_.keepalive_interval * (often ? 1 : 5);
+}
+
+void ObserverCore::set_idle(bool is_idle, Instant now) {
+  now_ = now;
+  is_idle_ = is_idle;
+  adjust_interval();
+}
+
+void ObserverCore::adjust_interval() {
+  const Duration wanted = wanted_interval();
+  if (wanted == interval_ || (link_ == Link::kOpen && voters_program_.cluster_version < 4)) return;
+  const Duration before = timeout();
+  interval_ = wanted;
+  if (link_ != Link::kOpen) return;
+  // The voter has been silent with good reason, and needs time to answer.
+  const Duration excused = std::max(before - timeout(), Duration(0));
+  heard_ = std::min(heard_ + excused, now_);
+  led_ = std::min(led_ + excused, now_);
+  send(SetInterval{interval_});
+  confirm();
+}
+
+Instant ObserverCore::deadline_of_link() const {
+  if (link_ == Link::kOpen)
+    return heard_ + timeout() + (has_excused_silence_ ? interval_ : Duration(0));
+  // The other voters are slow while all observers of a failed one come to them.
+  constexpr int kLongestConnect = 20;  // in short intervals
+  const auto tries = static_cast<int>(std::clamp<size_t>(tries_, 1, kLongestConnect));
+  return heard_ + std::min(timeout() * tries, options_.keepalive_interval * kLongestConnect);
+}
+
+/// Called when the deadline has passed.
+void ObserverCore::check_link() {
+  if (link_ == Link::kConnecting) return leave("connect timed out");
+  // A process that was stalled has not read its socket yet.
+  const bool was_stalled = now_ > next_confirm_ + interval_;
+  if (!was_stalled || has_excused_silence_) return leave("the voter stopped responding");
+  has_excused_silence_ = true;
+  heard_ = now_ - timeout();
 }
 
 /// Returns the map's voters, then the initial addresses, without duplicates.
@@ -41,10 +86,12 @@ void ObserverCore::connect() {
     next_try_ = now_ + options_.reconnect_backoff_max;
     return;
   }
-  // Take the next voter in turn. The first choice is random, to spread the observers.
+  // Take the next voter in turn. The first choice and the direction are random, to spread the
+  // observers.
   const auto last = std::ranges::find(known, voter_);
+  const size_t step = goes_backwards_ ? known.size() - 1 : 1;
   const size_t next = last == known.end() ? random_.below(known.size())
-                                          : static_cast<size_t>(last - known.begin()) + 1;
+                                          : static_cast<size_t>(last - known.begin()) + step;
   voter_ = known[next % known.size()];
   ++tries_;
   link_ = Link::kConnecting;
@@ -93,10 +140,9 @@ void ObserverCore::on_connected(raft::MemberId member, const cluster::Program& p
   link_ = Link::kOpen;
   voters_id_ = member;
   voters_program_ = program;
-  heard_anything_ = false;
+  heard_anything_ = has_excused_silence_ = false;
   heard_ = led_ = now;
-  next_confirm_ = now + interval();
-  Subscribe subscribe{.name = process_.name, .interval = interval()};
+  Subscribe subscribe{.name = process_.name, .interval = interval_};
   if (has_map_) {
     subscribe.cluster = map_.cluster;
     subscribe.generation = map_.generation;
@@ -127,7 +173,9 @@ bool ObserverCore::on_message(std::string_view bytes, Instant now) {
   if (!std::exchange(heard_anything_, true))
     note(EventKind::kSubscription, "subscribed to " + voter_);
   heard_ = now;
+  has_excused_silence_ = false;
   std::visit([this](auto&& one) { handle(std::forward<decltype(one)>(one)); }, std::move(*message));
+  adjust_interval();
   check_whether_behind();
   want_session();
   return true;
@@ -228,6 +276,9 @@ void ObserverCore::watch_map() {
 }
 
 void ObserverCore::handle(const Keepalive& message) {
+  // A voter tells at once that it has lost its leader, however long the interval is.
+  if (leader_ && interval_ == options_.idle_keepalive_interval) led_ = now_;
+  if (now_ >= next_confirm_ - interval_) confirm();
   voters_index_ = message.index;
   term_ = message.term;
   leader_ = message.leader;
@@ -257,7 +308,7 @@ void ObserverCore::send_health() {
 
 void ObserverCore::confirm() {
   send(Confirm{messages_, map_.index, session_});
-  next_confirm_ = now_ + interval();
+  next_confirm_ = now_ + interval_ * 3 / 2;  // unless a Keepalive comes first
 }
 
 /// A voter without peers never lags, so its data_dir was set back.

@@ -388,6 +388,7 @@ struct ClusterReply {
   std::vector<std::string> differences{};  ///< between the file and the map
   std::string zone{};
   std::vector<Proxy> proxies{};
+  std::vector<std::string> overloaded_observers{};  ///< at most three of each voter
 
   bool is_alone() const { return role == member::Role::kAlone; }
 
@@ -396,7 +397,7 @@ struct ClusterReply {
               omit_empty(problem), only_if(!is_alone(), has_leader), omit_empty(stopped),
               omit_empty(outdated), is_leader, term, generation, applied, behind, epoch,
               cluster_version, known_cluster_version, omit_empty(version_waits_for),
-              omit_empty(differences), zone, proxies)
+              omit_empty(differences), zone, proxies, omit_empty(overloaded_observers))
 };
 
 /// The members are those of control::Incident.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <utility>
 
 namespace quorate::member {
@@ -46,22 +47,19 @@ MemberTable table_of(const group::Group& leader, raft::MemberId self,
       row.state += " (outdated)";
     table.rows.push_back(std::move(row));
   }
+  std::map<cluster::SessionId, group::SessionStatus> progress;
+  for (const group::SessionStatus& told : leader.sessions()) progress[told.session] = told;
+  for (const group::ObserverStatus& seen : leader.observers())
+    progress[seen.session] = {seen.session, seen.confirmed, seen.heard};
   for (const auto& [id, session] : map.sessions) {
     if (raft::number(session.member) != 0) continue;
     MemberRow row{session.name, 0, session.address, "observer", {}, {}, {}};
     row.zone = session.zone;
     add_program(row, programs.observers, id);
-    const auto seen = std::ranges::find(status.observers, id, &group::ObserverStatus::session);
-    const auto told = std::ranges::find(status.sessions, id, &group::SessionStatus::session);
-    const auto add_progress = [&](const auto& progress) {
-      row.applied = progress.confirmed;
-      row.behind = status.raft.commit - std::min(status.raft.commit, progress.confirmed);
-      row.last_contact_seconds = seconds(progress.heard);
-    };
-    if (seen != status.observers.end()) {
-      add_progress(*seen);
-    } else if (told != status.sessions.end()) {
-      add_progress(*told);
+    if (const auto known = progress.find(id); known != progress.end()) {
+      row.applied = known->second.confirmed;
+      row.behind = status.raft.commit - std::min(status.raft.commit, known->second.confirmed);
+      row.last_contact_seconds = seconds(known->second.heard);
     }
     table.rows.push_back(std::move(row));
   }

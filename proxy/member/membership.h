@@ -181,6 +181,8 @@ class Membership {
   virtual void on_traffic(cluster::BackendSerial, uint32_t) {}
   /// Sets what the other proxies learn about this proxy's service.
   virtual void set_health(const group::HealthSummary&) {}
+  /// Lets an observer hear from its voter less often.
+  virtual void set_idle(bool /*is_idle*/) {}
   /// Returns who reaches whom, as far as this proxy knows. Never returns nullptr.
   virtual std::shared_ptr<const group::Connectivity> connectivity() const {
     return std::make_shared<const group::Connectivity>();

@@ -83,6 +83,12 @@ void Observer::set_health(const group::HealthSummary& health) {
   pump();
 }
 
+void Observer::set_idle(bool is_idle) {
+  core_->set_idle(is_idle, monotonic_now());
+  port_->set_idle(is_idle);
+  pump();
+}
+
 std::shared_ptr<const group::Connectivity> Observer::connectivity() const {
   return core_->connectivity();
 }

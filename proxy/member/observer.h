@@ -23,6 +23,7 @@ class Observer final : public ClusterMember {
   void request(group::Request request, Answer answer) override;
   void on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) override;
   void set_health(const group::HealthSummary& health) override;
+  void set_idle(bool is_idle) override;
   std::shared_ptr<const group::Connectivity> connectivity() const override;
   MemberStatus member_status() const override;
   std::map<std::string, std::string> unreached_members() const override;

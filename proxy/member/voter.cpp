@@ -458,7 +458,7 @@ void Voter::renew_keyring(const peer::Keyring& keyring) {
   for (const auto& credential : port_->local().keyring.credentials)
     removed.insert(credential->name);
   for (const auto& credential : keyring.credentials) removed.erase(credential->name);
-  const std::vector<group::ObserverStatus> observers = group_->status().observers;
+  const std::vector<group::ObserverStatus> observers = group_->observers();
   port_->renew_keyring(keyring);
   if (!runs()) return;
   // A session whose end is not committed still expires. An observer that another voter accepts
@@ -599,9 +599,7 @@ MemberStatus Voter::member_status() const {
   member_status.behind = status.raft.commit - std::min(status.raft.commit, member_status.applied);
   // The leader of a superseded map only keeps the log, and does none of the work at the servers.
   member_status.leads = status.leads && !map_->is_superseded();
-  member_status.has_observer_without_session =
-      std::ranges::count(status.observers, cluster::SessionId{}, &group::ObserverStatus::session) !=
-      0;
+  member_status.has_observer_without_session = status.has_observer_without_session;
   member_status.observers_left_without_session = status.observers_left_without_session;
   member_status.has_leader = stopped_.empty() && status.raft.leader && !group_->outdated();
   member_status.outdated = member_status.has_leader ? "" : group_->outdated().value_or(refused_);
@@ -632,7 +630,7 @@ std::optional<raft::MemberId> Voter::transfer_target() const {
 }
 
 bool Voter::has_told_observers(raft::Index index) const {
-  return !group_ || std::ranges::all_of(group_->status().observers, [index](const auto& one) {
+  return !group_ || std::ranges::all_of(group_->observers(), [index](const auto& one) {
     return one.confirmed >= index;
   });
 }

@@ -355,9 +355,10 @@ void Connection::on_time(base::Instant now) {
     if (now >= handshake_deadline_) end("the handshake took too long");
     return;
   }
+  if (pings_ == Pings::kNever) return;
   if (now >= heard_ + limits_.silence) return end(std::string(kSilence));
   // A ping is useless while bytes are queued, because it would arrive after them.
-  if (now >= spoke_ + limits_.ping) {
+  if (now >= next_ping()) {
     spoke_ = now;
     if (queued_bytes_ == 0) put(FrameKind::kPing, {}, now);
   }
@@ -366,7 +367,12 @@ void Connection::on_time(base::Instant now) {
 base::Instant Connection::next_deadline() const {
   if (over()) return base::kNever;
   if (!established()) return handshake_deadline_;
-  return std::min(heard_ + limits_.silence, spoke_ + limits_.ping);
+  if (pings_ == Pings::kNever) return base::kNever;
+  return std::min(heard_ + limits_.silence, next_ping());
+}
+
+base::Instant Connection::next_ping() const {
+  return pings_ == Pings::kInReply && read_ <= spoke_ ? base::kNever : spoke_ + limits_.ping;
 }
 
 void Connection::refuse(std::string why, base::Instant now) {

@@ -79,6 +79,12 @@ enum class Violation : uint8_t {
   kName,    ///< the certificate does not name the sender, or another member has answered
 };
 
+enum class Pings : uint8_t {
+  kAlways,
+  kInReply,  ///< only after the peer has sent something, so the peer chooses the interval
+  kNever,    ///< the caller has keepalives of its own, so silence does not end the connection
+};
+
 class Connection {
  public:
   Connection(Side side, const Local& local, const Nonce& nonce, const Limits& limits,
@@ -89,6 +95,7 @@ class Connection {
   /// Tells the peer, or closes the connection if its secret is gone.
   void on_keyring_changed(base::Instant now);
   base::Instant next_deadline() const;
+  void set_pings(Pings pings) { pings_ = pings; }
 
   /// Returns the next frame after the handshake. The payload is valid until the next call.
   std::optional<Frame> next_frame();
@@ -152,6 +159,7 @@ class Connection {
   void close_record();
   bool open_record();
   void take_turns();
+  base::Instant next_ping() const;
   void on_hello(std::string_view payload, base::Instant now);
   void on_proof(std::string_view payload, base::Instant now);
   void establish(base::Instant now);
@@ -183,6 +191,7 @@ class Connection {
   base::Instant read_;   ///< the last arrival of any bytes
   base::Instant heard_;  ///< the last arrival of authentic bytes
   base::Instant spoke_;
+  Pings pings_ = Pings::kAlways;
   std::deque<std::string> queue_;
   std::string record_;  ///< the open record, which follows queue_ and has no tag yet
   size_t queued_bytes_ = 0;

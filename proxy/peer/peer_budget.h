@@ -14,7 +14,8 @@ namespace quorate::peer {
 
 /// The longest message, and room for ordinary traffic beside it.
 inline constexpr size_t kMaxHeldBytes = kMaxMessageBytes + (size_t{127} << 20);
-inline constexpr size_t kMaxRestrictedConnections = 7168;
+/// An observer has up to two connections to a voter: one for the map, and one for forwards.
+inline constexpr size_t kMaxRestrictedConnections = 15360;
 
 class PeerBudget {
  public:

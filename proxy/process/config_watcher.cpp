@@ -25,7 +25,7 @@ void ConfigWatcher::on_tick(const control::Tick& tick) {
     reloader_.on_signal();
   }
   if (is_asking_ || tick.now < next_check_) return;
-  next_check_ = tick.now + std::chrono::seconds(1);
+  next_check_ = tick.now + std::chrono::seconds(tick.is_idle ? 5 : 1);
   request_.data = this;
   is_asking_ = uv_fs_stat(loop_, &request_, path_.c_str(), [](uv_fs_t* request) {
                  static_cast<ConfigWatcher*>(request->data)->on_stat();

@@ -53,8 +53,6 @@ struct ReadyAddresses {
   JSON_FIELDS(pid, omit_empty(admin), omit_empty(peer), omit_empty(pools))
 };
 
-constexpr std::chrono::milliseconds kTick{100};
-
 std::string os_name() {
   utsname name{};
   ::uname(&name);
@@ -167,6 +165,7 @@ Process::Process(RunOptions options)
       signals_([this](int number) { on_signal(number); }) {
   mailbox_.open(&loop_);
   stats_.subscribe([this](const std::vector<relay::WorkerReport>& reports) {
+    ticker_.on_reports(reports);
     fleet_.on_second();
     health_checker_.on_reports(reports);
     if (phase_ == control::Phase::kServing) incident_tracker_.on_reports(reports);
@@ -303,6 +302,7 @@ worker::Worker::Upcalls Process::worker_upcalls() {
                 mailbox_.post([this, worker, events = std::move(events)] {
                   if (phase_ == control::Phase::kServing)
                     busy_scripts_.share(membership_.get(), common::monotonic_now());
+                  ticker_.on_link_events(events);
                   health_checker_.on_link_events(worker, events);
                 });
               },
@@ -568,10 +568,18 @@ void Process::start_workers() {
   // The first plan may not have come from a map, and its listeners are bound only now.
   pages_.on_plan();
   health_checker_.on_plan();
-  tick_timer_.repeat(kTick, kTick, [this] {
-    if (topology_.is_plan_behind()) publish_plan();
-    components_.on_tick();
-  });
+  ticker_.start(settings_.cluster.role == config::MemberRole::kObserver,
+                std::bind_front(&Process::on_tick, this));
+}
+
+void Process::on_tick(bool is_idle, base::Duration delay) {
+  if (topology_.is_plan_behind()) publish_plan();
+  membership_.get().set_idle(is_idle);
+  components_.on_tick(is_idle, delay);
+  if (pages_.is_shutting_down() || takeover_.is_taking_over() || upgrader_.is_upgrading() ||
+      upgrader_.is_replaced() || topology_.map().drill() != nullptr) {
+    ticker_.hurry();
+  }
 }
 
 std::optional<std::string> Process::write_addresses() const {
@@ -612,6 +620,7 @@ void Process::announce() {
 void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
   const bool differs = topology_.set_map(std::move(map)) || membership_.has_given_up_session();
   if (differs && phase_ != control::Phase::kStopping) publish_plan();
+  if (topology_.map().drill() != nullptr) ticker_.hurry();
   components_.on_map();
 }
 
@@ -658,6 +667,7 @@ void Process::apply_settings(config::Settings next) {
 }
 
 void Process::publish_plan() {
+  ticker_.hurry();
   const auto former = topology_.shared_plan();
   topology_.build_plan(settings_, discoverer_.all_found(), membership_.session());
   client::set_latest_backends(topology_.plan());
@@ -675,6 +685,7 @@ void Process::publish_plan() {
 // ---- Shutdown.
 
 void Process::on_signal(int number) {
+  ticker_.hurry();
   if (number == SIGUSR2) {
     return upgrader_.begin({}, [this](int status, const std::string&) {
       audit_log_.add_signal("upgrade", status == 200);
@@ -711,7 +722,7 @@ void Process::stop(std::string_view why) {
     common::log_info("stopping", {{"why", why}, {"clients_cut_off", worker_driver_.clients()}});
   }
   components_.close();
-  tick_timer_.close();
+  ticker_.close();
   shutdown_timer_.close();
   mailbox_.close();
 }

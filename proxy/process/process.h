@@ -57,6 +57,7 @@
 #include "proxy/process/service/service_manager.h"
 #include "proxy/process/signals.h"
 #include "proxy/process/status/admin_pages.h"
+#include "proxy/process/ticker.h"
 #include "proxy/process/upgrade/state_transfer.h"
 #include "proxy/process/upgrade/takeover.h"
 #include "proxy/process/upgrade/upgrader.h"
@@ -101,6 +102,7 @@ class Process {
   void check_new_pools();
   bool start_membership();
   void start_workers();
+  void on_tick(bool is_idle, base::Duration delay);
   bool open_admin_port();
   bool report_ready();
   bool cannot_start(std::string_view event, std::initializer_list<common::LogField> fields);
@@ -129,7 +131,7 @@ class Process {
   control::Phase phase_ = control::Phase::kServing;
   int exit_code_ = 0;
   Loop loop_;
-  common::Timer tick_timer_{&loop_};
+  Ticker ticker_{&loop_, facts_};
   common::Timer shutdown_timer_{&loop_};
   common::Mailbox mailbox_;
   io::ReadBuffer buffer_;

@@ -267,6 +267,8 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   write_counts_tables(status, out);
   write_memory(status.memory, out);
   for (const admin::PoolReply& pool : status.pools) write_warnings(pool.notes, err);
+  for (const std::string& name : cluster.overloaded_observers)
+    err << "note: observer " << config::printable(name) << " runs late; give it more CPU\n";
   write_server_differences(status, err);
   write_replica_warnings(status, err);
   write_version_note(cluster.cluster_version, cluster.version_waits_for, err);

@@ -26,7 +26,8 @@ struct StatsReport {
   std::optional<std::string> details{};  ///< backends, commands and keys; else the last ones stay
 };
 
-/// The voter's reply to a report with details. The more observers, the rarer their details.
+/// The voter's reply to a report with details, if the number has changed. The more observers, the
+/// rarer their details.
 struct ObserverCount {
   uint32_t count = 1;
 };

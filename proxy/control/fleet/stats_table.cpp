@@ -46,6 +46,18 @@ void StatsTable::take_out(std::string& kept) {
   if (const auto traffic = decode_traffic(std::exchange(kept, {}))) sum_.add(*traffic, -1);
 }
 
+std::optional<ObserverCount> StatsTable::take_count_for(uint64_t link) {
+  const size_t count = std::max<size_t>(observers_.size(), 1);
+  const auto found = observers_.find(link);
+  // Small changes do not matter, and each answer wakes the observer.
+  if (found != observers_.end()) {
+    size_t& told = found->second.told_count;
+    if (told * 4 < count * 5 && count * 4 < told * 5) return std::nullopt;
+    told = count;
+  }
+  return ObserverCount{static_cast<uint32_t>(count)};
+}
+
 void StatsTable::on_member(const std::string& name, FleetStats stats, base::Instant now) {
   if (members_.size() < cluster::kMaxMembersInMap) members_[name] = {now, std::move(stats)};
 }

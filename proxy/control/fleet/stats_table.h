@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "consensus/cluster/cluster_map.h"
@@ -30,6 +31,8 @@ class StatsTable {
   void on_member(const std::string& name, FleetStats stats, base::Instant now);
   void expire(base::Instant now);
   size_t observers() const { return observers_.size(); }
+  /// Returns the number of observers, unless the one at `link` has been told a similar number.
+  std::optional<ObserverCount> take_count_for(uint64_t link);
 
   /// Returns `own` together with this member's observers.
   FleetStats with_observers(FleetStats own) const;
@@ -45,6 +48,7 @@ class StatsTable {
     ProxyStats proxy;
     std::string pools;  ///< these two stay encoded, which takes a third of the memory
     std::string details;
+    size_t told_count = 0;
   };
   struct Member {
     base::Instant heard{};

@@ -479,7 +479,7 @@ std::vector<Finding> assess_cluster(const Situation& situation) {
 Finding overload() {
   return {
       {.kind = IncidentKind::kOverloaded,
-       .what = "runs late",
+       .what = group::kRunsLate,
        .why = "this host is overloaded",
        .advice = "move other work away from this host, or give the proxy more CPU",
        .details = {"a slow proxy waits longer before it reports a server or a member as down"}}};

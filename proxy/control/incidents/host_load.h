@@ -12,7 +12,7 @@ namespace quorate::control {
 
 class HostLoad {
  public:
-  /// Must be called ten times a second, with the delay of that timer. `threads_per_core` returns
+  /// Must be called at each tick, with the delay of that timer. `threads_per_core` returns
   /// the host's runnable threads for each core; it is called only while the timer is late.
   void on_tick(base::Duration delay, auto threads_per_core) {
     mean_delay_ += (std::min(delay, kMaxDelay) - mean_delay_) / 32;

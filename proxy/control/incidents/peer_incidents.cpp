@@ -113,6 +113,12 @@ bool is_refusal_by_proxy(const Incident& incident) {
          concerns_clients(incident);
 }
 
+bool may_come_from_delays(const Incident& incident) {
+  using enum IncidentKind;
+  return incident.kind == kSilent || incident.kind == kSlow || incident.kind == kCommandsFail ||
+         incident.kind == kOwnerUnreachable || incident.kind == kNoLeader;
+}
+
 /// Compares this proxy's refusals with the service of the other proxies.
 class FleetComparison {
  public:
@@ -268,7 +274,7 @@ class FleetComparison {
 }  // namespace
 
 group::HealthSummary summary_for_peers(const IncidentList& incidents,
-                                       const relay::ServingPlan& plan) {
+                                       const relay::ServingPlan& plan, bool is_observer) {
   group::HealthSummary summary;
   for (const auto& pool : plan.pools) {
     if (pool != nullptr && summary.pools.size() < cluster::kMaxPools) {
@@ -276,8 +282,11 @@ group::HealthSummary summary_for_peers(const IncidentList& incidents,
     }
   }
   std::ranges::sort(summary.pools);
-  // A member without its vote runs as an observer, and voters pass on only its first incident.
   std::vector<Incident> worst_first = incidents.active;
+  if (is_observer &&
+      std::ranges::count(worst_first, IncidentKind::kOverloaded, &Incident::kind) != 0)
+    std::erase_if(worst_first, may_come_from_delays);
+  // A member without its vote runs as an observer, and voters pass on only its first incident.
   std::stable_partition(worst_first.begin(), worst_first.end(),
                         [](const Incident& one) { return one.kind == IncidentKind::kStopped; });
   std::stable_partition(worst_first.begin(), worst_first.end(), std::not_fn(is_lasting));
@@ -314,6 +323,9 @@ void assess_fleet(const Situation& situation, std::vector<Finding>& findings) {
     assess_proxy(situation, member->second.name, state.health, findings);
     for (const group::ObserverHealth& observer : state.observers) {
       if (observers == kMaxImpairedObservers) break;
+      // It slows only its own application. The status names it.
+      if (std::ranges::all_of(observer.health.incidents, &group::IncidentSummary::is_overload))
+        continue;
       const std::string name = observer.name.empty() ? "(an observer)" : observer.name;
       observers += assess_proxy(situation, name, observer.health, findings) ? 1 : 0;
     }

@@ -13,8 +13,9 @@
 namespace quorate::control {
 
 /// Returns what this proxy tells the others: its own incidents, without those that it has learned.
+/// An overloaded observer leaves out those that its own delays can cause.
 group::HealthSummary summary_for_peers(const IncidentList& incidents,
-                                       const relay::ServingPlan& plan);
+                                       const relay::ServingPlan& plan, bool is_observer = false);
 
 /// Appends a finding for each cut link between members, and for each proxy with an incident that
 /// `findings` does not explain. REQUIRES: `findings` has all others.

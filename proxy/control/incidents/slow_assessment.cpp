@@ -57,6 +57,8 @@ void assess_slow_pools(const Situation& situation, std::vector<Finding>& finding
 void assess_slow_proxy(const Situation& situation, std::vector<Finding>& findings) {
   if (!situation.slow_proxy) return;
   const SlowProxy& slow = *situation.slow_proxy;
+  if (std::ranges::binary_search(situation.cluster.connectivity.overloaded_observers(), slow.name))
+    return;
   const std::string what = fmt::format("reports that {} {}", slow.pool, kAnswersSlowly);
   for (Finding& finding : findings) {
     Incident& told = finding.incident;

@@ -17,10 +17,11 @@ void Components::on_plan() {
   for (Component* component : list_) component->on_plan();
 }
 
-void Components::on_tick() {
+void Components::on_tick(bool is_idle, base::Duration delay) {
   for (Component* component : list_) {
     if (phase_ == Phase::kStopping) return;
-    component->on_tick({*membership_, common::monotonic_now(), phase_ == Phase::kServing});
+    component->on_tick(
+        {*membership_, common::monotonic_now(), phase_ == Phase::kServing, is_idle, delay});
   }
 }
 

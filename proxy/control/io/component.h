@@ -22,7 +22,9 @@ namespace quorate::control {
 struct Tick {
   member::Membership& membership;
   base::Instant now;
-  bool is_serving;  ///< false while the process drains
+  bool is_serving;         ///< false while the process drains
+  bool is_idle = false;    ///< true for an observer without traffic (process/ticker.h)
+  base::Duration delay{};  ///< how late the timer has fired
 };
 
 class Component {
@@ -38,7 +40,8 @@ class Component {
   virtual void on_map() {}
   /// Called when Topology has a new plan.
   virtual void on_plan() {}
-  /// Called ten times a second, from the start of the workers until close().
+  /// Called ten times a second, from the start of the workers until close(). An idle observer
+  /// gets only one call a second, except after a new plan and during a drill.
   virtual void on_tick(const Tick&) {}
   /// Closes the component's handles. The loop then runs until all of them are closed.
   virtual void close() {}
@@ -61,7 +64,7 @@ class Components {
   void on_map();
   void on_plan();
   /// Ends early if a component stops the process. REQUIRES: set_membership() was called.
-  void on_tick();
+  void on_tick(bool is_idle, base::Duration delay);
   void close();
 
  private:

@@ -2,6 +2,7 @@
 
 #include <openssl/rand.h>
 
+#include <algorithm>
 #include <array>
 
 #include "consensus/base/assert.h"
@@ -61,7 +62,24 @@ bool PeerLink::receive(std::string_view bytes) {
 }
 
 peer::SendResult PeerLink::send(peer::FrameKind kind, std::string_view bytes) {
+  want_flush();
   return connection_->send(kind, bytes, common::monotonic_now());
+}
+
+bool PeerLink::send_in_turn(peer::FrameKind kind, std::string_view bytes,
+                            std::vector<std::string> more) {
+  want_flush();
+  return connection_->send_in_turn(kind, bytes, std::move(more), common::monotonic_now());
+}
+
+void PeerLink::want_flush() {
+  if (!std::exchange(wants_flush_, true)) to_flush_.push_back(id_);
+}
+
+bool PeerLink::flush() {
+  wants_flush_ = false;
+  write();
+  return !connection_->over();
 }
 
 void PeerLink::write() {
@@ -85,6 +103,26 @@ void PeerLink::write() {
     if (written == 0 && !stream_->is_writing()) stream_->start_write(parts.data(), 1, true);
     return;
   }
+}
+
+void PeerLink::on_time(base::Instant now) {
+  if (!connection_) return;
+  if (purpose_ != Purpose::kVoter) ask_time(now);
+  connection_->on_time(now);
+  if (connection_->queued_bytes() > 0 || connection_->over()) want_flush();
+}
+
+base::Instant PeerLink::next_deadline() const {
+  const base::Instant due = connection_->next_deadline();
+  return purpose_ == Purpose::kMember ? std::min(due, ask_time_at_) : due;
+}
+
+/// The question goes with the reply to a keepalive, and so is rarer while the observer is idle.
+void PeerLink::on_voter_message(base::Instant now) {
+  constexpr uint32_t kMessagesPerQuestion = 5;
+  if (++voter_messages_ < kMessagesPerQuestion || now < ask_time_at_) return;
+  voter_messages_ = 0;
+  ask_time(now);
 }
 
 void PeerLink::ask_time(base::Instant now) {

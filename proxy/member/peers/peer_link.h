@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "backends/io/stream.h"
 #include "backends/tls/certificate.h"
@@ -22,8 +23,14 @@ class PeerLink {
   enum class Purpose : uint8_t { kMember, kIncoming, kVoter, kQuestion, kDrill };
   using OnAnswer = std::function<void(std::string answer, std::string problem)>;
 
-  PeerLink(uint64_t id, Purpose purpose, std::string address, raft::MemberId member)
-      : id_(id), purpose_(purpose), member_(member), address_(std::move(address)) {}
+  /// The link adds its id to `to_flush` when it has queued a frame, or its connection has failed.
+  PeerLink(uint64_t id, Purpose purpose, std::string address, raft::MemberId member,
+           std::vector<uint64_t>& to_flush)
+      : id_(id),
+        purpose_(purpose),
+        member_(member),
+        address_(std::move(address)),
+        to_flush_(to_flush) {}
   PeerLink(const PeerLink&) = delete;
   PeerLink& operator=(const PeerLink&) = delete;
 
@@ -59,9 +66,19 @@ class PeerLink {
   bool receive(std::string_view bytes);
   /// Queues a frame. REQUIRES: begin() was called.
   peer::SendResult send(peer::FrameKind kind, std::string_view bytes);
+  /// Queues a forward or its reply; see peer::Connection::send_in_turn().
+  bool send_in_turn(peer::FrameKind kind, std::string_view bytes, std::vector<std::string> more);
+  /// Returns false if the connection has failed. Must be called for each id in `to_flush`.
+  bool flush();
   /// Writes a limited number of queued bytes directly, then gives one part of the rest to libuv.
   void write();
 
+  /// Runs the timers: the handshake's, the pings, and the requests for the peer's time.
+  void on_time(base::Instant now);
+  /// Returns when on_time() must be called next. REQUIRES: was_established().
+  base::Instant next_deadline() const;
+  /// Notes a message from the voter of a kVoter link. Such a link has no timers.
+  void on_voter_message(base::Instant now);
   /// Requests the peer's time, if the peer is a member and a request is due.
   void ask_time(base::Instant now);
   /// Returns false if the frame is malformed, or if a peer that is not a member sends its time.
@@ -74,10 +91,15 @@ class PeerLink {
   OnAnswer take_on_answer() { return std::exchange(on_answer_, nullptr); }
 
  private:
+  void want_flush();
+
   uint64_t id_;
   Purpose purpose_;
   raft::MemberId member_;
   std::string address_;
+  std::vector<uint64_t>& to_flush_;
+  bool wants_flush_ = false;
+  uint32_t voter_messages_ = 0;
   io::Stream* stream_ = nullptr;
   std::optional<peer::Connection> connection_;
   bool was_established_ = false;

@@ -1,5 +1,6 @@
 #include "proxy/member/peers/peer_links.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "consensus/base/assert.h"
@@ -9,7 +10,7 @@ namespace quorate::member {
 PeerLink& PeerLinks::add(PeerLink::Purpose purpose, std::string address, raft::MemberId member) {
   const uint64_t id = ++last_id_;
   auto& link = links_[id];
-  link = std::make_unique<PeerLink>(id, purpose, std::move(address), member);
+  link = std::make_unique<PeerLink>(id, purpose, std::move(address), member, to_flush_);
   return *link;
 }
 
@@ -42,14 +43,6 @@ PeerLink* PeerLinks::incoming_from(raft::MemberId member) const {
   return nullptr;
 }
 
-std::vector<uint64_t> PeerLinks::failed() const {
-  std::vector<uint64_t> ids;
-  for (const auto& [id, link] : links_) {
-    if (link->connection() != nullptr && link->connection()->over()) ids.push_back(id);
-  }
-  return ids;
-}
-
 std::vector<uint64_t> PeerLinks::established() const {
   std::vector<uint64_t> ids;
   for (const auto& [id, link] : links_) {
@@ -58,15 +51,26 @@ std::vector<uint64_t> PeerLinks::established() const {
   return ids;
 }
 
-void PeerLinks::write_all() {
-  for (auto& [id, link] : links_) link->write();
+std::vector<uint64_t> PeerLinks::flush() {
+  std::vector<uint64_t> failed;
+  for (const uint64_t id : to_flush_) {
+    PeerLink* link = find(id);
+    if (link != nullptr && !link->flush()) failed.push_back(id);
+  }
+  to_flush_.clear();
+  return failed;
 }
 
 void PeerLinks::on_time(base::Instant now) {
   for (auto& [id, link] : links_) {
-    link->ask_time(now);
-    if (link->connection() != nullptr) link->connection()->on_time(now);
+    if (!link->is_observer()) link->on_time(now);
   }
+}
+
+base::Instant PeerLinks::next_deadline() const {
+  base::Instant next = base::kNever;
+  for (const auto& [id, link] : links_) next = std::min(next, link->next_deadline());
+  return next;
 }
 
 }  // namespace quorate::member

@@ -29,17 +29,19 @@ class PeerLinks {
   PeerLink* to_voter() const;
   /// Returns an established link that `member` has dialed, or nullptr.
   PeerLink* incoming_from(raft::MemberId member) const;
-  /// Returns the ids of the links whose connection has failed.
-  std::vector<uint64_t> failed() const;
   /// Returns the ids of the links whose handshake is complete.
   std::vector<uint64_t> established() const;
 
-  void write_all();
+  /// Returns the ids of the links whose connection has failed. Writes the queued frames.
+  std::vector<uint64_t> flush();
   /// Runs the timers of all links.
   void on_time(base::Instant now);
+  /// Returns when on_time() must be called next. REQUIRES: all handshakes are complete.
+  base::Instant next_deadline() const;
 
  private:
   uint64_t last_id_ = 0;
+  std::vector<uint64_t> to_flush_;
   std::map<uint64_t, std::unique_ptr<PeerLink>> links_;
 };
 

@@ -32,19 +32,18 @@ Delivery PeerOutbox::forward_to_member(raft::MemberId to, std::string_view bytes
     return members_.is_expected(to, common::monotonic_now()) ? Delivery::kNotYet
                                                              : Delivery::kNobody;
   }
-  peer::Connection& connection = *link->connection();
+  const peer::Connection& connection = *link->connection();
   const bool has_room = more.empty() ? connection.has_room(bytes.size())
                                      : connection.waiting_bytes() < limits::kForwardsWaiting;
-  const bool sent = has_room && connection.send_in_turn(peer::FrameKind::kForward, bytes,
-                                                        std::move(more), common::monotonic_now());
+  const bool sent =
+      has_room && link->send_in_turn(peer::FrameKind::kForward, bytes, std::move(more));
   return sent ? Delivery::kOnItsWay : Delivery::kNoRoom;
 }
 
 bool PeerOutbox::reply_forward(uint64_t reply_to, std::string_view bytes, Pieces more) {
   PeerLink* link = links_.find(reply_to);
   if (link == nullptr || !link->established()) return false;
-  return link->connection()->send_in_turn(peer::FrameKind::kForwardReply, bytes, std::move(more),
-                                          common::monotonic_now());
+  return link->send_in_turn(peer::FrameKind::kForwardReply, bytes, std::move(more));
 }
 
 bool PeerOutbox::takes_replies(uint64_t reply_to) const {

@@ -1,5 +1,6 @@
 #include "proxy/member/peers/peer_port.h"
 
+#include <algorithm>
 #include <cstring>
 #include <utility>
 
@@ -15,7 +16,9 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::chrono::milliseconds kPortTick{50};
-constexpr int kBacklog = 256;
+/// The longest time between the pings of an idle observer. set_idle() comes earlier.
+constexpr std::chrono::milliseconds kIdlePortTick{1100};
+constexpr int kBacklog = 4096;  // all observers of a failed voter come at once
 constexpr io::HandshakeLimits kPeerHandshakes{.max = 4096, .timeout = 2s};
 constexpr size_t kLongestQuestion = 4096;
 
@@ -41,12 +44,13 @@ PeerPort::PeerPort(uv_loop_t* loop, io::ReadBuffer& buffer, peer::Local local, t
       members_(seed),
       outbox_(links_, members_, upcalls_.on_member_lost),
       timer_(loop) {
-  timer_.repeat(kPortTick, kPortTick, [this] { tick(); });
+  tick_soon();
 }
 
 PeerPort::~PeerPort() { ASSERT(timer_.is_closed()); }
 
 int PeerPort::listen(int descriptor) {
+  tick_soon();
   listener_ = new uv_tcp_t;
   uv_tcp_init(loop_, listener_);
   listener_->data = this;
@@ -199,6 +203,7 @@ void PeerPort::on_established(PeerLink& link) {
     }
     case Purpose::kVoter:
       voter_problems_.erase(link.address());
+      link.connection()->set_pings(peer::Pings::kNever);  // group::ObserverCore has keepalives
       if (upcalls_.on_voter_connected) upcalls_.on_voter_connected(remote.member, remote.program);
       return;
     case Purpose::kQuestion: link.send_question(); return;
@@ -208,6 +213,7 @@ void PeerPort::on_established(PeerLink& link) {
         (void)link.connection()->send(peer::FrameKind::kRefusal, why, common::monotonic_now());
         return expel(link, "handshake", remote.name + ": " + why);
       }
+      if (raft::number(remote.member) == 0) link.connection()->set_pings(peer::Pings::kInReply);
       if (upcalls_.on_accepted) upcalls_.on_accepted(remote);
       return expect(remote.member);
     case Purpose::kDrill: return;
@@ -229,11 +235,12 @@ bool PeerPort::dispatch(PeerLink& link, peer::Frame& frame) {
     }
     case peer::FrameKind::kFollow:
       if (link.purpose() == Purpose::kVoter) {
+        link.on_voter_message(common::monotonic_now());
         return !upcalls_.on_voter_message || upcalls_.on_voter_message(frame.payload);
       }
       if (link.purpose() != Purpose::kIncoming || !upcalls_.on_observer_connected) return false;
       if (!link.is_observer()) {
-        link.set_observer(true);
+        link.set_observer(true);  // it has no timers from now on: group::Feed has keepalives
         upcalls_.on_observer_connected(group::ConnectionId{id},
                                        link.connection()->remote().program);
       }
@@ -271,8 +278,7 @@ bool PeerPort::dispatch(PeerLink& link, peer::Frame& frame) {
 // ---- Sending.
 
 void PeerPort::flush() {
-  links_.write_all();
-  for (const uint64_t id : links_.failed()) {
+  for (const uint64_t id : links_.flush()) {
     if (PeerLink* link = links_.find(id)) lose(*link, link->connection()->problem().value_or(""));
   }
 }
@@ -345,6 +351,7 @@ void PeerPort::lose(PeerLink& link, const std::string& why) {
   const auto owner = links_.remove(link.id());  // keeps the link alive during the upcalls
   link.write();                                 // lets the peer learn the reason for a refusal
   link.close();
+  tick_soon();
   budget_.remove(link.id());
   drill_links_.on_lost(link);
   note_end(link, why);
@@ -387,7 +394,8 @@ std::vector<raft::MemberId> PeerPort::silent_members(base::Instant now) const {
   for (const uint64_t id : links_.established()) {
     const PeerLink& link = *links_.find(id);
     if (link.purpose() == Purpose::kMember &&
-        now - link.connection()->heard() >= peer::kPingsMissedTime) {
+        now - link.connection()->heard() >=
+            peer::kPingsMissedTime + (is_idle_ ? kIdlePortTick / 2 : 0ms)) {
       members.push_back(link.member());
     }
   }
@@ -403,7 +411,23 @@ void PeerPort::tick() {
     if (upcalls_.on_undelivered) upcalls_.on_undelivered(member);
   }
   for (const raft::MemberId member : members_.due(now)) dial_member(member);
+  // The port of an observer sleeps while all its links are well.
+  const bool sleeps = listener_ == nullptr && members_.problems().empty() &&
+                      links_.established().size() == links_.size();
+  const base::Instant next =
+      sleeps ? std::max(links_.next_deadline(), now + (is_idle_ ? kIdlePortTick : kPortTick))
+             : now + kPortTick;
+  timer_.start_at(next, [this] { tick(); });
   finish_event();
+}
+
+void PeerPort::set_idle(bool is_idle) {
+  if (!timer_.is_closed() && (std::exchange(is_idle_, is_idle) || is_idle)) tick();
+}
+
+void PeerPort::tick_soon() {
+  if (!timer_.is_active() || timer_.due_in() > kPortTick)
+    timer_.start(kPortTick, [this] { tick(); });
 }
 
 void PeerPort::finish_event() {

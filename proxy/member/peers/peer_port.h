@@ -129,6 +129,8 @@ class PeerPort final : private io::Stream::Listener {
 
   void connect_to_voter(const std::string& address);
   void disconnect_from_voter();
+  /// Called at each tick of an observer. An idle one pings the owners of slots only in this call.
+  void set_idle(bool is_idle);
 
   /// Sends one request on a new connection. `done` gets the response, or else a problem.
   void ask(const std::string& address, const std::string& question, PeerLink::OnAnswer done);
@@ -170,6 +172,7 @@ class PeerPort final : private io::Stream::Listener {
   void keep_budget(const PeerLink& link);
   void note_end(const PeerLink& link, const std::string& why);
   void tick();
+  void tick_soon();
   void finish_event();
 
   void on_read(io::Stream& stream, const char* bytes, size_t count) override;
@@ -192,6 +195,7 @@ class PeerPort final : private io::Stream::Listener {
   PeerFaults faults_;  ///< empty while no fault is active
   uv_tcp_t* listener_ = nullptr;
   common::Timer timer_;
+  bool is_idle_ = false;
   peer::PeerBudget budget_;
   common::Refusals refusals_{"peer refused",
                              {"handshake", "secret", "name", "frame", "message", "order", "limit"}};

@@ -13,7 +13,7 @@ namespace quorate::member {
 namespace {
 
 constexpr base::Duration kDialTimeout = std::chrono::seconds(1);
-constexpr size_t kIncoming = 8192;  ///< no peer is accepted at this many connections
+constexpr size_t kIncoming = 16384;  ///< no peer is accepted at this many connections
 static_assert(peer::kMaxRestrictedConnections < kIncoming);
 
 /// Returns a frame that a member without TLS writes into its log.
@@ -46,6 +46,7 @@ void PeerPort::admit(io::Stream& stream, const std::optional<tls::Certificate>& 
 }
 
 void PeerPort::dial(const PeerLink& link) {
+  tick_soon();
   // An invalid address is dialed as port 0, so that the failure arrives later like any other.
   const auto parsed = config::parse_address(link.address());
   io::Endpoint endpoint{.host = "127.0.0.1", .port = 0, .path = {}, .tls = tls_};

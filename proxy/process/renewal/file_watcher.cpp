@@ -10,6 +10,7 @@ namespace quorate::process {
 namespace {
 
 constexpr std::chrono::seconds kBetweenFileReads{1};
+constexpr std::chrono::milliseconds kLongerWhileIdle{3500};  // so it reads at each fifth tick
 /// The same files can pass later: a certificate may not be valid yet.
 constexpr std::chrono::seconds kBetweenRenewalTries{5};
 
@@ -23,6 +24,8 @@ void FileWatcher::on_tick(const control::Tick& tick) {
     incident_tracker_.set_renewal_problems({});
   }
   if (sources_->files.empty() || tick.now < next_read_) return;
+  if (tick.is_idle && tick.now < next_read_ + kLongerWhileIdle && last_read_ == sources_->files)
+    return;
   thread_.run([this, sources = sources_] {
     return [this, files = read_again(sources->files)] { on_read(files); };
   });

@@ -277,7 +277,8 @@ void AdminPages::gather_status(bool shows_client_data, Answer answer) {
         .listen = listen_addresses_,
         .differences = {},
         .config_file = from_.incident_tracker.config_file(),
-        .shows_client_data = shows_client_data};
+        .shows_client_data = shows_client_data,
+        .overloaded_observers = membership_->connectivity()->overloaded_observers()};
     for (const auto& [serial, backend] : from_.topology.map().backends) {
       page.refusals[serial] = from_.admission.refusal_for(serial).value_or("");
     }

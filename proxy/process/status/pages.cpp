@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 
+#include "consensus/base/format.h"
 #include "consensus/cluster/changes/saves.h"
 #include "consensus/cluster/shard_name.h"
 #include "proxy/admin/replies.h"
@@ -103,6 +104,8 @@ admin::ClusterReply cluster_reply(const StatusPage& page) {
                             .known_cluster_version = self.known_cluster_version,
                             .version_waits_for = self.version_waits_for,
                             .differences = page.differences};
+  for (const std::string& name : page.overloaded_observers)
+    reply.overloaded_observers.push_back(base::printable(name, name.size()));
   if (self.term != 0) reply.term = self.term;
   // A proxy without a map, or with an old map, does not know the cluster version.
   if (page.map.cluster && self.outdated.empty()) reply.cluster_version = page.map.cluster_version;

@@ -55,6 +55,7 @@ struct StatusPage {
   std::vector<std::string> differences;  ///< differences between the file and the map
   std::string config_file;
   bool shows_client_data = false;  ///< the reader has the token
+  std::vector<std::string> overloaded_observers{};
 
   std::string json() const;
 };

@@ -65,6 +65,18 @@ void Deployment::calm_observer_dies() {
   for (const auto& [id, voter] : voters_) waiting_->missing.insert(voter->address());
 }
 
+/// An observer that runs keeps its first session, also while it is idle.
+void Deployment::check_living_observer(const std::string& name, const ClusterMap& map) {
+  const auto observer = observers_.find(name);
+  if (observer == observers_.end()) return;
+  const cluster::Nonce nonce = observer->second->nonce();
+  if (map.find_session(nonce) != nullptr) {
+    had_session_.insert(nonce);
+  } else if (had_session_.contains(nonce)) {
+    throw Violation{name + " has lost its session without a fault"};
+  }
+}
+
 /// A single slow reply must not cause an ejection.
 void Deployment::calm_slow_answer() {
   backends_.slow_once("backend-1", ms(700));

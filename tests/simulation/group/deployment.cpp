@@ -30,8 +30,8 @@ Deployment::Deployment(World& world, const Setting& setting)
   for (uint32_t i = 0; i < setting.observers; ++i) {
     std::optional<uint32_t> ttl_ms = i % 3 == 2 ? 1500 : 0;
     // In a crowd, only a few observers have sessions.
-    if (setting.crowd) ttl_ms = i % 20 == 0 ? std::optional<uint32_t>(30'000) : std::nullopt;
-    add_observer("observer-" + std::to_string(i + 1), ttl_ms);
+    if (setting.crowd) ttl_ms = i % 20 == 0 ? std::optional<uint32_t>(0) : std::nullopt;
+    add_observer("observer-" + std::to_string(i + 1), ttl_ms, !setting.crowd && i % 3 == 0);
   }
 }
 
@@ -89,7 +89,8 @@ void Deployment::deliver(MemberId from, MemberId to, const std::string& packet) 
   if (receiver.program() == program_at(1)) receiver.receive(from, program_at(0), packet.substr(2));
 }
 
-void Deployment::add_observer(const std::string& name, std::optional<uint32_t> ttl_ms) {
+void Deployment::add_observer(const std::string& name, std::optional<uint32_t> ttl_ms,
+                              bool is_coordinator) {
   Observer::Outside outside;
   outside.connect = [this](const std::string& from, const std::string& address, LineEnd end) {
     for (const auto& [id, voter] : voters_) {
@@ -124,8 +125,8 @@ void Deployment::add_observer(const std::string& name, std::optional<uint32_t> t
   };
   std::vector<std::string> seeds;
   for (const auto& [id, voter] : voters_) seeds.push_back(voter->address());
-  observers_[name] = std::make_unique<Observer>(world_, setting_, oracle_, lines_,
-                                                std::move(outside), name, seeds, ttl_ms);
+  observers_[name] = std::make_unique<Observer>(
+      world_, setting_, oracle_, lines_, std::move(outside), name, seeds, ttl_ms, is_coordinator);
   observers_[name]->install(draw_program());
 }
 
@@ -307,6 +308,7 @@ std::string Deployment::unsettled_because() {
 // ---- Measurements.
 
 void Deployment::published(const std::string& who, const ClusterMap& map) {
+  if (setting_.calm || setting_.crowd) check_living_observer(who, map);
   if (!waiting_ || !waiting_->missing.contains(who) || !waiting_->holds(map)) return;
   const Duration took = world_.now() - waiting_->since;
   if (!std::exchange(waiting_->first_seen, true)) {

@@ -31,7 +31,7 @@ class Deployment {
  private:
   // deployment.cpp
   void add_voter(MemberId id, std::optional<raft::Configuration> founds);
-  void add_observer(const std::string& name, std::optional<uint32_t> ttl_ms);
+  void add_observer(const std::string& name, std::optional<uint32_t> ttl_ms, bool is_coordinator);
   void send(MemberId from, MemberId to, const std::string& bytes);
   void deliver(MemberId from, MemberId to, const std::string& packet);
   void found();
@@ -81,6 +81,7 @@ class Deployment {
   void calm_backend_dies();
   void calm_observer_dies();
   void calm_slow_answer();
+  void check_living_observer(const std::string& name, const ClusterMap& map);
   void crowd_turn();
 
   World& world_;
@@ -114,6 +115,7 @@ class Deployment {
     const char* what = "";
   };
   std::optional<Waiting> waiting_;
+  std::set<cluster::Nonce> had_session_;
   uint32_t calm_turns_ = 0;
 };
 

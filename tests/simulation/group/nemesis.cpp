@@ -27,6 +27,7 @@ void Deployment::nemesis_turn() {
     below(2) == 0 ? one = any_voter() : one = any_observer();
     if (one != nullptr) one->pause(pause);
   }
+  if (Observer* observer = any_observer()) observer->set_idle(below(2) == 0);
   Voter* leads = leader();
   if (setting_.transfers && leads != nullptr && !leads->paused() && below(6) == 0) {
     const auto& voters = leads->group().configuration().voters;

@@ -4,7 +4,7 @@ namespace quorate::group_simulation {
 
 Observer::Observer(World& world, const Setting& setting, Oracle& oracle, Lines& lines,
                    Outside outside, std::string name, std::vector<std::string> voters,
-                   std::optional<uint32_t> ttl_ms)
+                   std::optional<uint32_t> ttl_ms, bool is_coordinator)
     : Process(world, setting.clock_ppm),
       setting_(setting),
       oracle_(oracle),
@@ -12,7 +12,8 @@ Observer::Observer(World& world, const Setting& setting, Oracle& oracle, Lines& 
       outside_(std::move(outside)),
       name_(std::move(name)),
       voters_(std::move(voters)),
-      ttl_ms_(ttl_ms) {}
+      ttl_ms_(ttl_ms),
+      is_coordinator_(is_coordinator) {}
 
 void Observer::start() {
   begin_life();
@@ -21,7 +22,7 @@ void Observer::start() {
                           .address = name_,
                           .nonce = nonce_,
                           .wants_session = ttl_ms_.has_value(),
-                          .coordinator = ttl_ms_ == 0,
+                          .coordinator = is_coordinator_,
                           .session_ttl_ms = ttl_ms_.value_or(0),
                           .program = program(),
                           .zone = "zone-1"};
@@ -31,6 +32,7 @@ void Observer::start() {
   core_ = std::make_unique<group::ObserverCore>(self, setting_.options, voters_,
                                                 world_.random.next(), local_now());
   world_.trace(6, digest(name_), 0, [&] { return name_ + " starts"; });
+  core_->set_idle(world_.random.below(4) != 0, local_now());
   core_->on_time(local_now());
   pump();
 }
@@ -52,6 +54,13 @@ void Observer::request(group::RequestId id, group::Request what) {
 void Observer::traffic(BackendSerial backend) {
   when_awake([this, backend] {
     core_->on_traffic(backend, 1, local_now());
+    pump();
+  });
+}
+
+void Observer::set_idle(bool is_idle) {
+  when_awake([this, is_idle] {
+    core_->set_idle(is_idle, local_now());
     pump();
   });
 }

@@ -23,7 +23,8 @@ class Observer : public Process {
   };
 
   Observer(World& world, const Setting& setting, Oracle& oracle, Lines& lines, Outside outside,
-           std::string name, std::vector<std::string> voters, std::optional<uint32_t> ttl_ms);
+           std::string name, std::vector<std::string> voters, std::optional<uint32_t> ttl_ms,
+           bool is_coordinator);
 
   const std::string& name() const { return name_; }
   const group::ObserverCore& core() const { return *core_; }
@@ -34,6 +35,7 @@ class Observer : public Process {
   void stop(bool silently);
   void request(group::RequestId id, group::Request what);
   void traffic(BackendSerial backend);
+  void set_idle(bool is_idle);
 
  private:
   void pump();
@@ -47,6 +49,7 @@ class Observer : public Process {
   std::string name_;
   std::vector<std::string> voters_;
   std::optional<uint32_t> ttl_ms_;  ///< the session's TTL; nullopt for no session
+  bool is_coordinator_;
 
   std::unique_ptr<group::ObserverCore> core_;
   cluster::Nonce nonce_;

@@ -151,6 +151,8 @@ LineEnd Voter::line_end(const cluster::Program& observer) {
       fed->second.subscribed = std::min(fed->second.subscribed, world_.now());
       if (program().cluster_version < cluster::kNewestClusterVersion) {
         const group::ObserverMessage message = group::decode_observer_message(bytes).value();
+        if (std::holds_alternative<group::SetInterval>(message) && program().cluster_version < 4)
+          throw Violation{"an old voter gets a SetInterval"};
         if (const auto* propose = std::get_if<group::Propose>(&message)) {
           check_that_it_knows(program(), propose->what);
         }

@@ -25,8 +25,9 @@ bool define_alike(const config::PoolSettings& a, const config::PoolSettings& b) 
 }  // namespace
 
 void Resolver::on_tick(const Tick& tick) {
-  const auto& [membership, now, is_serving] = tick;
-  if (!is_serving || settings_.cluster.role == config::MemberRole::kObserver) return;
+  member::Membership& membership = tick.membership;
+  const base::Instant now = tick.now;
+  if (!tick.is_serving || settings_.cluster.role == config::MemberRole::kObserver) return;
   look_up_names(now);
   problems_.clear();
   std::optional<cluster::Change> change;

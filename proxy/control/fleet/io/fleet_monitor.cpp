@@ -45,6 +45,7 @@ void FleetMonitor::on_tick(const Tick& tick) {
 
 void FleetMonitor::close() {
   servers_.close();
+  answer_timer_.close();
   if (const auto link = link_to_voter()) {
     const std::string nothing = encode_traffic({});
     membership_->send_stats(*link,
@@ -133,8 +134,8 @@ void FleetMonitor::on_observer_message(const member::StatsPeer& from, StatsMessa
     report->proxy.name = base::printable(from.name, from.name.size());
     if (from.credential && !restrict_report(*report, topology_.map(), *from.credential)) return;
     table_.on_report(from.link, std::move(*report), common::monotonic_now());
-    const auto count = static_cast<uint32_t>(std::max<size_t>(table_.observers(), 1));
-    if (has_details) membership_->send_stats(from.link, encode_stats(ObserverCount{count}));
+    if (const auto count = has_details ? table_.take_count_for(from.link) : std::nullopt)
+      membership_->send_stats(from.link, encode_stats(*count));
   } else if (const auto* question = std::get_if<StatsQuestion>(&message)) {
     const std::pair key(*question, from.credential ? from.credential->name : std::string());
     if (answered_bytes_ >= kMaxAnsweredBytes) return;
@@ -213,6 +214,9 @@ void FleetMonitor::ask_voter(const StatsQuestion& question, VoterAnswers::Reader
   if (!link) return reader({});
   if (answers_.ask(question, std::move(reader), common::monotonic_now()))
     membership_->send_stats(*link, encode_stats(question));
+  if (answer_timer_.is_active()) return;
+  answer_timer_.start(VoterAnswers::kTimeout + std::chrono::milliseconds(2),
+                      [this] { answers_.on_time(common::monotonic_now()); });
 }
 
 void FleetMonitor::refresh(std::function<void()> done) {

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <utility>
 
+#include "proxy/common/timer.h"
 #include "proxy/control/fleet/fleet_stats.h"
 #include "proxy/control/fleet/io/server_poller.h"
 #include "proxy/control/fleet/stats_reporter.h"
@@ -32,7 +33,8 @@ class FleetMonitor final : public Component {
       : facts_(facts),
         topology_(topology),
         stats_(stats),
-        servers_(loop, buffer, settings, facts) {}
+        servers_(loop, buffer, settings, facts),
+        answer_timer_(loop) {}
 
   void set_membership(member::Membership& membership) override { membership_ = &membership; }
   void on_tick(const Tick& tick) override;
@@ -104,6 +106,7 @@ class FleetMonitor final : public Component {
   // Only of an observer.
   StatsReporter reporter_;
   VoterAnswers answers_;
+  common::Timer answer_timer_;  ///< the ticks of an idle observer are too rare for its readers
   std::optional<FleetStats> from_voter_;
   base::Instant voter_heard_{};
 };

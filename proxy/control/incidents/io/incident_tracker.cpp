@@ -207,21 +207,20 @@ void IncidentTracker::set_readiness(const group::Readiness& readiness) {
 }
 
 void IncidentTracker::tell_peers() {
+  const bool is_observer = from_.settings.cluster.role == config::MemberRole::kObserver;
   // A proxy that starts has incidents that say nothing about the cluster.
-  group::HealthSummary health = has_caught_up_
-                                    ? summary_for_peers(incidents(), from_.topology.plan())
-                                    : group::HealthSummary();
+  group::HealthSummary health =
+      has_caught_up_ ? summary_for_peers(incidents(), from_.topology.plan(), is_observer)
+                     : group::HealthSummary();
   health.readiness = told_readiness_;
   membership_->set_health(health);
 }
 
 void IncidentTracker::on_tick(const Tick& tick) {
   if (!tick.is_serving) return;
-  const base::Duration delay = tick.now - tick_due_.value_or(tick.now);
-  local_health_.on_delay(delay, tick.now);
-  host_load_.on_tick(delay, runnable_threads_per_core);
+  local_health_.on_delay(tick.delay, tick.now);
+  host_load_.on_tick(tick.delay, runnable_threads_per_core);
   if (!has_free_descriptor()) lacks_descriptors_until_ = tick.now + kDescriptorShortageTime;
-  tick_due_ = tick.now + std::chrono::milliseconds(100);
   const member::MemberStatus member_status = membership_->member_status();
   if (has_caught_up_) {
     note_leader(member_status);

@@ -125,7 +125,6 @@ class IncidentTracker final : public Component {
   EventBatch batch_;
   group::LocalHealth local_health_;
   HostLoad host_load_;
-  std::optional<base::Instant> tick_due_;
   base::Instant lacks_descriptors_until_{};
 
   std::optional<std::vector<std::string>> drift_;  ///< until the map or the file changes

@@ -43,8 +43,9 @@ std::vector<cluster::FilePool> pools_in_file(const config::Settings& settings,
 }  // namespace
 
 void FilePools::on_tick(const Tick& tick) {
-  const auto& [membership, now, is_serving] = tick;
-  if (!is_serving) return;
+  member::Membership& membership = tick.membership;
+  const base::Instant now = tick.now;
+  if (!tick.is_serving) return;
   const member::MemberStatus member_status = membership.member_status();
   if (!member_status.leads) next_transfer_ = now + kDelayBeforeTransfer;
   const bool has_log =

@@ -42,7 +42,8 @@ void PolicyReporter::on_plan() {
 void PolicyReporter::on_tick(const Tick& tick) {
   if (!settings_.cluster.grouped()) return;
   const member::MemberStatus status = tick.membership.member_status();
-  note_up_to_date(status, tick.now);
+  // An idle observer notices the loss of its voter too late for the lease. It counts as frozen.
+  if (!tick.is_idle) note_up_to_date(status, tick.now);
   const cluster::ClusterMap& map = topology_.map();
   const auto self = map.sessions.find(status.role == member::Role::kObserver
                                           ? static_cast<cluster::SessionId>(status.id)

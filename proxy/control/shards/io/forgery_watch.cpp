@@ -30,6 +30,7 @@ bool needs_looks(const cluster::ClusterMap& map, const cluster::Backend& backend
 }  // namespace
 
 void ForgeryWatch::wake() {
+  if (settings_.cluster.role == config::MemberRole::kObserver) return;  // it never leads
   if (!timer_.is_closed() && !timer_.is_active())
     timer_.start(std::chrono::milliseconds(1), [this] { step(); });
 }

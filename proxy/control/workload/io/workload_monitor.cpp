@@ -35,7 +35,7 @@ void WorkloadMonitor::on_tick(const Tick& tick) {
   using namespace std::chrono_literals;
   if (tick.now >= next_second_ && !std::exchange(is_asking_, true)) {
     next_second_ = (tick.now - next_second_ < 1s ? next_second_ : tick.now) + 1s;
-    collect([this] { share(); });
+    tick.is_idle ? share() : collect([this] { share(); });
   }
   const base::Duration age = tick.now - saved_at_;
   if ((has_unsaved_rows_ && age >= 5s) || (has_unsaved_counts_ && age >= 10min)) {

@@ -35,6 +35,34 @@ struct Court {
     report.summaries = {{a(), failures, answers, age, ""}};
     ejection_vote.on_report(from, report, now - stamp_age, now);
   }
+  /// Delivers a report of a voter that has just heard these sessions.
+  void name(MemberId from, const std::vector<uint32_t>& sessions) {
+    HealthReport report;
+    for (const uint32_t id : sessions) report.sessions.push_back({SessionId{id}});
+    ejection_vote.on_report(from, report, now, now);
+  }
+  /// Gives the voters the sessions 1 to 3, and an observer of voter two the session 4.
+  void add_observer() {
+    cluster::done(map, cluster::RaiseVersion{4});
+    cluster::apply(map, map.index + 1, configuration);
+    for (const MemberId id : {kOne, kTwo, kThree, MemberId{}})
+      cluster::done(map, cluster::OpenSession{.nonce = {number(id), 1}, .member = id});
+    ejection_vote.follow(map, now);
+    name(kTwo, {4, 2});
+  }
+  /// Returns how long the observer's session lasts while the voters two and three report this.
+  Duration life_of_observer(const std::vector<uint32_t>& of_two,
+                            const std::vector<uint32_t>& of_three) {
+    const Instant began = now;
+    while (map.sessions.contains(SessionId{4}) && now < began + 60s) {
+      now += 200ms;
+      name(kOne, {1});
+      name(kTwo, of_two);
+      name(kThree, of_three);
+      carry_out(verdicts());
+    }
+    return now - began;
+  }
   std::vector<EjectionVote::Proposal> verdicts() {
     return ejection_vote.decide(map, configuration, now);
   }
@@ -179,13 +207,26 @@ TEST_CASE(
   CHECK(sessions[0].heard >= court.now - 50ms);
 }
 
+TEST_CASE("an observer's session ends soon after its connection, but outlasts its voter") {
+  Court court;
+  court.add_observer();
+  SUBCASE("its connection has closed") { CHECK(court.life_of_observer({2}, {3}) == 800ms); }
+  SUBCASE("it has moved") { CHECK(court.life_of_observer({2}, {4, 3}) == 60s); }
+  SUBCASE("its voter is silent") { CHECK(court.life_of_observer({}, {3}) == 8200ms); }
+  SUBCASE("its voter has restarted") {
+    cluster::done(court.map, cluster::OpenSession{.nonce = {2, 2}, .member = kTwo});
+    court.ejection_vote.follow(court.map, court.now);
+    CHECK(court.life_of_observer({5}, {3}) == 8200ms);
+  }
+}
+
 TEST_CASE("sessions end when their time is over, and not for what the leader missed itself") {
   Court court;
   cluster::done(court.map, cluster::OpenSession{.nonce = {1, 1}});
   cluster::done(court.map, cluster::OpenSession{.nonce = {2, 2}, .ttl_ms = 5000});
   court.ejection_vote.follow(court.map, court.now);
   court.now += 600ms;
-  court.ejection_vote.heard(SessionId{1}, court.now, 0);
+  court.name(kTwo, {1});
   court.now += 600ms;
   CHECK(court.verdicts().empty());
   CHECK(court.ejection_vote.next_deadline() == court.now + 100ms + Duration(1));

@@ -108,6 +108,70 @@ class Alone {
   std::vector<Event> events;
 };
 
+/// An idle observer of the voter, which counts how often it must wake up.
+class IdleObserver {
+ public:
+  explicit IdleObserver(Alone& alone)
+      : core({.name = "o", .nonce = {7, 7}}, {}, {"one:1"}, 1, alone.now), alone_(alone) {
+    core.set_idle(true, alone.now);
+    core.on_time(alone.now);
+    alone.group.on_observer_connected(kLine, {}, alone.now);
+    core.on_connected(kSelf, {}, alone.now);
+    exchange();
+  }
+
+  void exchange() {
+    for (bool is_awake = false;;) {
+      for (const Bytes& bytes : core.take_output().send)
+        REQUIRE(alone_.group.on_observer_message(kLine, *bytes, alone_.now));
+      alone_.settle();
+      const bool is_due = alone_.now >= core.next_deadline();
+      if (!is_due && alone_.to_observer.empty()) return;
+      wakeups += std::exchange(is_awake, true) ? 0 : 1;
+      for (const std::string& bytes : std::exchange(alone_.to_observer, {}))
+        REQUIRE(core.on_message(bytes, alone_.now));
+      if (is_due) core.on_time(alone_.now);
+    }
+  }
+  void pass(Duration time) {
+    for (Duration passed{}; passed < time; passed += 10ms) {
+      alone_.pass(10ms);
+      exchange();
+    }
+  }
+
+  ObserverCore core;
+  size_t wakeups = 0;
+
+ private:
+  Alone& alone_;
+};
+
+TEST_CASE("an idle observer wakes once a second, however many others come and go") {
+  Alone alone;
+  alone.pass(1s);
+  IdleObserver observer(alone);
+  const SessionId own = observer.core.status(alone.now).session;
+  CHECK(own != SessionId{});
+  observer.pass(2s);
+  observer.wakeups = 0;
+  for (uint64_t pod = 1; pod <= 100; ++pod) {
+    const Outcome opened = alone.ask(cluster::OpenSession{.nonce = {9, pod}});
+    observer.pass(50ms);
+    alone.ask(
+        cluster::EndSession{SessionId(std::get<Done>(opened).id), cluster::SessionEnd::kLost});
+    observer.pass(50ms);
+  }
+  CHECK(observer.wakeups == 10);
+  observer.pass(1s);
+  CHECK(observer.core.map() == alone.group.map());
+  CHECK(observer.core.status(alone.now).session == own);
+
+  alone.define_pool();
+  observer.exchange();
+  CHECK(observer.core.map().find_pool("cache") != nullptr);
+}
+
 TEST_CASE("a group of one leads, has an id, a name and a session without time passing") {
   Alone alone;
   CHECK(alone.group.leader() == kSelf);
@@ -330,7 +394,7 @@ TEST_CASE("a restricted observer cannot report that a member's session is alive"
        {ObserverMessage(Subscribe{}), ObserverMessage(Confirm{0, 0, alone.group.session()})}) {
     REQUIRE(alone.group.on_observer_message(kLine, encode(message), alone.now));
   }
-  CHECK(alone.group.status().observers.at(0).session == SessionId{});
+  CHECK(alone.group.observers().at(0).session == SessionId{});
 }
 
 TEST_CASE("a member gets its session back from an observer that has copied its nonce") {
@@ -367,7 +431,7 @@ TEST_CASE("a restricted observer must subscribe first, and is known by its crede
   Subscribe subscribe;
   subscribe.name = "web";
   REQUIRE(send(subscribe));
-  CHECK(alone.group.status().observers.at(0).name == "shop/web");
+  CHECK(alone.group.observers().at(0).name == "shop/web");
 }
 
 TEST_CASE("a new member follows a leader whose term has jumped often, but no absurd one") {

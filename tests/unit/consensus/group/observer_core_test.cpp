@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -52,6 +53,14 @@ class Following {
     hear(Keepalive{2, 1, MemberId{1}});
     core_.on_time(now_);
     hear(Keepalive{2, 1, MemberId{1}});
+  }
+  /// Lets the voter be silent. `passed` has passed already.
+  Duration time_until_it_leaves(Duration passed) {
+    for (Instant at = now_ + passed;; at = std::max(at, core_.next_deadline())) {
+      core_.on_time(at);
+      if (core_.take_output().disconnect)
+        return std::chrono::floor<std::chrono::milliseconds>(at - now_);
+    }
   }
   ObserverCore& core() { return core_; }
   Instant now() const { return now_; }
@@ -120,6 +129,32 @@ TEST_CASE("an observer leaves a voter that says goodbye or sends what cannot be,
   CHECK(why_it_leaves(Goodbye{kRemoved}).ends_with("removed from the cluster"));
   CHECK(why_it_leaves(Goodbye{kProtocol}).ends_with("protocol versions differ"));
   CHECK(why_it_leaves(Goodbye{kOutdated}).ends_with("must be upgraded"));
+}
+
+TEST_CASE("an idle observer is patient with its voter, and is quick again with traffic") {
+  Following observer;
+  observer.hear(Changes{2, 3, {{3, cluster::encode(cluster::Change(cluster::RaiseVersion{4}))}}});
+  ObserverCore& core = observer.core();
+  core.set_idle(true, observer.now());
+  SUBCASE("idle") { CHECK(observer.time_until_it_leaves(0ms) == 4s); }
+  SUBCASE("traffic begins") {
+    core.set_idle(false, observer.now() + 900ms);
+    CHECK(observer.time_until_it_leaves(900ms) == 1300ms);
+  }
+}
+
+TEST_CASE("an idle observer of an old cluster keeps the short interval") {
+  Following observer({3, "0.3.0"});
+  observer.core().set_idle(true, observer.now());
+  CHECK(observer.core().take_output().send.empty());
+  CHECK(observer.time_until_it_leaves(0ms) == 400ms);
+}
+
+TEST_CASE("an observer that was stalled reads its socket before it blames its voter") {
+  Following observer;
+  observer.core().on_time(observer.now() + 1s);
+  CHECK_FALSE(observer.core().take_output().disconnect);
+  CHECK(observer.time_until_it_leaves(1s) == 1100ms);
 }
 
 TEST_CASE("bytes that are no message end the connection to the voter") {

@@ -156,6 +156,19 @@ TEST_CASE("a handshake that does not end is ended") {
   CHECK(listener.next_deadline() == base::kNever);
 }
 
+TEST_CASE("a connection that pings in reply leaves the interval to its peer") {
+  Pair pair(member_options(1), member_options(2));
+  pair.settle();
+  pair.listener.set_pings(Pings::kInReply);
+  pair.now += 1s;
+  pair.listener.on_time(pair.now);
+  CHECK(pair.listener.queued_bytes() == 0);
+  pair.dialer.on_time(pair.now);
+  pair.settle();
+  pair.listener.on_time(pair.now);
+  CHECK(pair.listener.queued_bytes() > 0);
+}
+
 TEST_CASE("a connection with nothing to say pings; one that hears nothing ends") {
   Pair pair(member_options(1), member_options(2));
   pair.settle();

@@ -91,6 +91,26 @@ TEST_CASE("a loss does not hide an observer's own incident from the other proxie
   CHECK(summary.incidents.front().why == "slow");
 }
 
+TEST_CASE("an overloaded observer is no incident of the others, but its wrong setup is one") {
+  IncidentList list;
+  for (const IncidentKind kind : {IncidentKind::kNoLeader, IncidentKind::kSlow})
+    list.active.push_back({.kind = kind, .what = "suffers"});
+  list.active.push_back({.kind = IncidentKind::kOverloaded, .what = group::kRunsLate});
+  IncidentScene scene(1);
+  scene.apply(cluster::AddMember{"a", "a:1"});
+  const auto tell = [&] {
+    scene.condition.connectivity.members[raft::MemberId{1}].observers = {
+        {"o", summary_for_peers(list, relay::ServingPlan{}, true)}};
+    scene.incidents();
+    return scene.incidents(5000).active.size();
+  };
+  CHECK(tell() == 0);
+  CHECK(scene.condition.connectivity.overloaded_observers() == std::vector<std::string>{"o"});
+  list.active.insert(list.active.begin(),
+                     {.kind = IncidentKind::kDrift, .what = "has another file"});
+  CHECK(tell() == 1);
+}
+
 TEST_CASE("a proxy that starts does not say that all is well before it knows the processes") {
   IncidentScene scene(2);
   scene.tracker = {};

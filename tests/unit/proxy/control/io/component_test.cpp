@@ -45,7 +45,7 @@ TEST_CASE("components get each event in the order of the list, and no tick after
   components.emplace<TracingComponent>("c", trace, phase, Phase::kStopping);
   components.set_membership(membership);
   components.on_plan();
-  components.on_tick();
+  components.on_tick(false, {});
   components.close();
   CHECK(trace == "a:plan b:plan c:plan a:serves b:drains a:close b:close c:close ");
 }
