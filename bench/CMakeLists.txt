@@ -7,6 +7,7 @@
 #   cache_load        checked reads of a cache, for `make bench NAME=warming` (bench/warming)
 #   tls_load          requests, handshakes and crowds for `make bench NAME=tls` (bench/tls)
 #   zipf_load         GET and SET of Zipf-distributed keys, for `make bench NAME=near_cache`
+#   observer_load     thousands of simulated observers for real voters
 add_executable(placement_bench micro/placement_bench.cpp)
 target_link_libraries(placement_bench PRIVATE quorate_base)
 if(QUORATE_LTO)
@@ -27,3 +28,6 @@ add_executable(zipf_load zipf_load.cpp)
 
 add_executable(tls_load tls_load.cpp)
 target_link_libraries(tls_load PRIVATE OpenSSL::SSL)
+
+add_executable(observer_load observer_load.cpp)
+target_link_libraries(observer_load PRIVATE quorate_control_io)
