@@ -55,6 +55,7 @@ LOADS.quorum := $(LOADS.cluster)
 LOADS.shards := $(LOADS.cluster)
 LOADS.tls := tls_load memcached_load
 LOADS.migration := migration_load
+LOADS.sidecars := observer_load
 LOADS.warming := cache_load
 # With PROGRAM=path, the packages take that program and nothing is compiled.
 BUILT := $(if $(PROGRAM),,build)

@@ -19,9 +19,12 @@ from parts import Run  # noqa: E402
 def main():
     run = Run("sidecars", __doc__, uses=("cluster",))
     import jobs
+    import large_values
     import operations
     import sidecars_page
+    import simulated
     import standing_cost
+    import unix_socket
     from sidecar_fleet import PROGRAMS
 
     resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
@@ -40,6 +43,11 @@ def main():
             "waiters": of_each(jobs.in_quorum, 50 if run.full else 10, seconds),
             "operations": of_each(operations.measure, sizes[-1]),
             "largest": lambda: operations.measure(PROGRAMS["new"], 500 if run.full else 20),
+            "simulated": lambda: simulated.measure(
+                PROGRAMS["new"], os.path.join(run.build, "observer_load"), 5000 if run.full else 200, seconds
+            ),
+            "unix_socket": of_each(unix_socket.measure),
+            "large_values": of_each(large_values.measure, seconds),
         },
         sidecars_page.write,
     )

@@ -97,14 +97,14 @@ class Fleet:
             on.wait_for_copies(self.voters[0], [self.servers])
         on.workers = 1
 
-    def start_sidecar(self):
-        """Returns the process of a sidecar that is not ready yet."""
-        name = f"sidecar-{len(self.on.proxies)}"
+    def sidecar(self):
+        """Returns a member that is not started yet."""
         settings = {"role": "observer", "secret": None, "observer_secret": OBSERVER_SECRET}
-        return self.on.join(name, self.voters, self.pool, **settings).proxy
+        name, voters = f"sidecar-{len(self.on.proxies)}", [one.peer for one in self.voters]
+        return self.on.member(name, self.pool, join=voters, **settings)
 
     def grow(self, count):
-        new = [self.start_sidecar() for _ in range(count - len(self.sidecars))]
+        new = [self.sidecar().start().proxy for _ in range(count - len(self.sidecars))]
         for one in new:
             wait_until(lambda: one.get("/readyz")[0] == 200 or time.sleep(0.1), "a sidecar to be ready", 120)
         self.sidecars += new

@@ -158,9 +158,58 @@ def largest(values):
     return [f"## The same with {values['sidecars']} sidecars", "", *_operations({"new": values})]
 
 
+def simulated(values):
+    return [
+        f"## {values['observers']:,} simulated observers",
+        "",
+        "The voters are real. One process holds idle observers with the real protocol, and shares the cores with them.",
+        "",
+        *table(
+            ["", ""],
+            [
+                ["seconds until all have a session", f"{values['joined_seconds']:.0f}"],
+                ["the busiest voter's CPU, % of a core", f"{100 * values['cpu']:.0f}"],
+                ["the largest voter's memory, MiB", values["memory"] >> 20],
+                [
+                    "the primary is killed: ms from the first to the last observer that has a change",
+                    values["spread_ms"],
+                ],
+                ["the leader is killed: new connections of observers", f"{values['moves']:,}"],
+                ["sessions that have ended, in the whole run", values["lost"]],
+            ],
+        ),
+    ]
+
+
+def unix_socket(values):
+    return [
+        "## A unix socket",
+        "",
+        "64 clients connect at once to a proxy with 8 workers. These are the clients of the busiest worker, in ten bursts.",
+        "",
+        *table(["", "least", "most"], [[name, one["least"], one["most"]] for name, one in values.items()]),
+    ]
+
+
+def large_values(values):
+    return [
+        "## Large values",
+        "",
+        "Four clients send small GETs. Others read a value of 1 MB twice a second. A relay makes a round trip of 20 ms to the server.",
+        "",
+        *table(
+            ["", "p99 ms alone", "beside the large GETs", "ratio"],
+            [
+                [name, *(f"{one[part]:.1f}" for part in ("alone_ms", "beside_ms", "ratio"))]
+                for name, one in values.items()
+            ],
+        ),
+    ]
+
+
 def write(results, kept):
     loads, references, lines = [], set(), []
-    for part in (standing, lent, churn, jobs, waiters, operations, largest):
+    for part in (standing, lent, churn, jobs, waiters, operations, largest, simulated, unix_socket, large_values):
         if os.path.exists(path := os.path.join(kept, part.__name__ + ".json")):
             with open(path, encoding="utf-8") as file:
                 saved = json.load(file)

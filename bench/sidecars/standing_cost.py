@@ -71,7 +71,7 @@ def pod_churn(program, size, seconds):
         idle = fleet.idle_rates(seconds)
         meter = Meter(fleet)
         for _ in range(PODS):
-            pod = fleet.start_sidecar()
+            pod = fleet.sidecar().start().proxy
             pod.wait_until_ready()
             time.sleep(0.3)
             pod.end()
