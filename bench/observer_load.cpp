@@ -36,6 +36,7 @@
 #include "proxy/control/fleet/stats_reporter.h"
 #include "proxy/control/io/process_usage.h"
 #include "proxy/control/plan/io/topology.h"
+#include "proxy/member/keyring_of.h"
 #include "proxy/member/observer.h"
 #include "proxy/member/random.h"
 
@@ -85,6 +86,7 @@ struct Fleet {
   uv_loop_t* loop = uv_default_loop();
   io::ReadBuffer buffer;
   config::ClusterSettings settings;
+  peer::Keyring keyring;
   control::Topology topology;               ///< has the real map
   std::map<size_t, Index> snapshots;        ///< by their hash
   std::map<Index, base::Instant> arrivals;  ///< at the first observer
@@ -125,9 +127,7 @@ class SimulatedObserver {
   }
 
   peer::Local identity() const {
-    peer::Local local = member::local_of(fleet_.settings);
-    local.observer_secret = fleet_.settings.observer_secret;
-    local.voter_key = fleet_.settings.voter_key;
+    peer::Local local = member::local_of(fleet_.settings, fleet_.keyring);
     local.hello.name = self_.name;
     return local;
   }
@@ -266,8 +266,9 @@ class SimulatedObserver {
 
 class Load {
  public:
-  Load(Flags flags, const config::ClusterSettings& settings) : flags_(std::move(flags)) {
-    fleet_.settings = settings;
+  Load(Flags flags, const config::Settings& settings) : flags_(std::move(flags)) {
+    fleet_.settings = settings.cluster;
+    fleet_.keyring = member::keyring_of(settings);
   }
 
   /// The process ends without closing its handles.
@@ -276,7 +277,8 @@ class Load {
     without_session.session = false;
     member::Upcalls upcalls;
     upcalls.on_map = [this](auto map) { on_map(std::move(map)); };
-    const member::Observer real(fleet_.loop, fleet_.buffer, without_session, upcalls);
+    const member::Observer real(fleet_.loop, fleet_.buffer, without_session, fleet_.keyring,
+                                upcalls);
     common::Timer starts(fleet_.loop);
     common::Timer seconds(fleet_.loop);
     starts.repeat(10ms, 10ms, [this] { start_observers(); });
@@ -364,5 +366,5 @@ int main(int argc, char** argv) {
   control::raise_descriptor_limit();
   std::signal(SIGPIPE, SIG_IGN);
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
-  bench::Load(*flags, loaded.value().settings.cluster).run();
+  bench::Load(*flags, loaded.value().settings).run();
 }
