@@ -59,7 +59,7 @@ def start(stage, program, server):
 
 def misses(rounds, keys):
     """`cpu` is {other keys in the database: {program: the server's time for a miss in each round}}. The programs
-    take turns at one server. From 8,192 keys on, the script also keeps the sum of the records."""
+    take turns at one server. From 8,192 keys on, the script also keeps the sum of a sample of the records."""
     programs = {"now": QUORATE, "reference": os.environ.get("QUORATE_REFERENCE")}
     stage, cpu = Test(), defaultdict(lambda: defaultdict(list))
     stage.setUp()

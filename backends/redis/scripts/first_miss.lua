@@ -2,6 +2,9 @@
 -- does then, with far less work. lease.lua follows in the same script, and takes every other case.
 -- The arguments are those of lease.lua, for `miss`, `get` or `count`.
 --
+-- The sum is the costly part. So only one record in 17 is counted, by the clock's microseconds, with
+-- 17 times its size. 17 divides no step of a coarse clock. While the sum is full, each is counted.
+--
 -- The times are formatted here, because the server is slow to format a number of Lua.
 do
   -- Returns true if it has counted the miss. Otherwise it has changed nothing.
@@ -15,9 +18,10 @@ do
     local ends, wait = format('%d', now + timeout), format('%d', now + ARGV[2])
     -- On a server of 32 bits, %d cuts the number.
     if #ends < 13 then return end
-    if length and (tonumber(redis.pcall('DBSIZE')) or 8192) >= 8192 then
-      local sum = '~q:lease:' .. key:sub(1, length) .. '~q:sum'
-      local paid, size = format('%d', now + timeout + -now % timeout), #key + 256
+    local sum = length and '~q:lease:' .. key:sub(1, length) .. '~q:sum'
+    local weight = sum and ((call('HGET', sum, 'full') or 0) + 0 > now and 1 or 17)
+    if sum and clock[2] % weight == 0 and (tonumber(redis.pcall('DBSIZE')) or 8192) >= 8192 then
+      local paid, size = format('%d', now + timeout + -now % timeout), weight * (#key + 256)
       local own, others, text = size, 0, ''
       for at, bytes in (call('HGET', sum, 'sizes') or ''):gmatch('(%d+) (%d+)') do
         if at == paid then own = own + bytes
@@ -26,10 +30,9 @@ do
       if own + others > 8 * 2 ^ 20 then return end
       call('HSET', sum, 'sizes', format('%s%s %d ', text, paid, own))
       if own == size then call('PEXPIREAT', sum, math.max(paid, now + call('PTTL', sum))) end
-      call('HSET', record, 'count', '1', 'busy', '1', 'ends', ends, 'wait', wait, 'paid', paid)
-    else
-      call('HSET', record, 'count', '1', 'busy', '1', 'ends', ends, 'wait', wait)
+      call('HSET', record, 'paid', paid, 'size', size)
     end
+    call('HSET', record, 'count', '1', 'busy', '1', 'ends', ends, 'wait', wait)
     call('PEXPIREAT', record, ends)
     return true
   end

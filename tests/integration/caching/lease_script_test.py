@@ -31,10 +31,15 @@ PREFIX_NUMBERS = {"a": 1, "b": 2, "plain": 0}
 STORED, DROPPED, SHORT, UNLEASED = range(4)
 
 
+def with_exact_sum(script):
+    """Returns the script with a sum that counts every first miss."""
+    return script.replace("and 1 or 17", "and 1 or 1")
+
+
 def with_tight_room(script):
     """Returns the script with a sum that has room for one record. A lock still finds room."""
     assert script.count("mib * 2 ^ 20") == 1
-    return script.replace("mib * 2 ^ 20", "mib ^ 3 - 1").replace("8 * 2 ^ 20", "8 ^ 3 - 1")
+    return with_exact_sum(script).replace("mib * 2 ^ 20", "mib ^ 3 - 1").replace("8 * 2 ^ 20", "8 ^ 3 - 1")
 
 
 # Runs the script at the time of the last argument, and returns its reply and the state of all keys.
@@ -524,7 +529,7 @@ class LeaseScript(harness.Test):
         server = self.connect()
 
         def trace(script, mix, seed):
-            script = with_tight_room(script) if mix.is_tight else script
+            script = with_tight_room(script) if mix.is_tight else with_exact_sum(script)
             world = TracedWorld(server, server.ask("SCRIPT", "LOAD", WITH_VIRTUAL_CLOCK % script), mix, seed)
             world.run_mix()
             return world.trace
@@ -532,6 +537,25 @@ class LeaseScript(harness.Test):
         for seed in range(FIRST_SEED, FIRST_SEED + WORLDS):
             mix = (SLOW_OR_LOST, SOME_LOCKS, SLOW_AND_TIGHT)[seed % 3]
             self.assertEqual(trace(SCRIPT, mix, seed), trace(RULES, mix, seed), f"seed {seed}")
+
+    def assert_sample_bounds_the_records(self, server):
+        others, room = 8192, (8 << 20) // (1000 + 256)
+        server.ask("MSET", *range(2 * others))
+        sha = server.ask("SCRIPT", "LOAD", SCRIPT)
+        keys = [f"a{number}".ljust(1000) for number in range(2 * room)]
+        for first in range(0, len(keys), 100):
+            misses = [("EVALSHA", sha, 1, key, 300_000, WAIT, b"\1\1", "get", key) for key in keys[first : first + 100]]
+            self.assertEqual(set(server.ask_all(misses)), {None})
+        # The standard deviation is 5 %.
+        self.assertAlmostEqual((server.ask("DBSIZE") - others) / room, 1, delta=0.4)
+
+    def test_a_sample_of_the_first_misses_bounds_their_records(self):
+        self.assert_sample_bounds_the_records(self.connect())
+
+    @slow
+    def test_the_clocks_of_newer_servers_give_such_a_sample_too(self):
+        for program in newer_redis("8.8"), valkey():
+            self.assert_sample_bounds_the_records(self.connect(program))
 
     def test_before_cluster_version_4_a_first_miss_writes_only_fields_that_0_3_0_knows(self):
         server = self.connect()
