@@ -5,6 +5,7 @@
 #include <span>
 
 #include "backends/redis/quorum/waiting_command.h"
+#include "backends/wire/key_walk.h"
 #include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
@@ -30,8 +31,8 @@ constexpr size_t kReportedSleepers = 8;
 
 uint64_t xxh3_of(std::string_view text) { return ring::hash_of(ring::HashKind::kXxh3, text); }
 
-/// Returns true if the reply to XINFO GROUPS says that `group` has no lag. Redis 6.2 never does.
-bool has_read_all(std::string_view reply, std::string_view group) {
+/// Returns the unread entries of `group`, if the reply to XINFO GROUPS tells. Redis 6.2 never does.
+std::optional<uint64_t> lag_of(std::string_view reply, std::string_view group) {
   wire::RespCursor cursor(reply);
   wire::RespElement field;
   wire::RespElement value;
@@ -39,9 +40,26 @@ bool has_read_all(std::string_view reply, std::string_view group) {
   while (cursor.read(field)) {
     if (!field.is_bulk() || !cursor.read(value)) continue;
     if (field.text == "name") is_its = value.text == group;
-    if (is_its && field.text == "lag") return value.text == "0";
+    if (is_its && field.text == "lag") return base::parse_integer<uint64_t>(value.text);
   }
-  return false;
+  return std::nullopt;
+}
+
+/// Returns how many commands like the session's XREADGROUP it takes to read `entries`; at least 1.
+uint64_t reads_for(uint64_t entries, const Session* session) {
+  if (entries == 0 || session == nullptr) return 1;
+  const std::vector<std::string>& words = session->blocked->words;
+  uint64_t count = 0;  // no limit
+  for (size_t i = 1; i + 1 < words.size() && !wire::is_option(words[i], "STREAMS"); ++i) {
+    if (wire::is_option(words[i], "GROUP")) {
+      i += 2;
+    } else if (wire::is_option(words[i], "COUNT")) {
+      count = base::parse_integer<uint64_t>(words[++i]).value_or(0);
+    } else if (wire::is_option(words[i], "BLOCK")) {
+      ++i;
+    }
+  }
+  return count == 0 ? 1 : 1 + (entries - 1) / count;
 }
 
 }  // namespace
@@ -136,7 +154,7 @@ void PopQueues::on_try_answered(const Session& session, size_t key, bool has_pop
     // A try reads all its streams, and causes no invalidation.
     const bool is_stream = queue->name->type == Type::kStream;
     if (!is_stream && queue != waiter.queues[key]) continue;
-    if (has_popped && is_stream) queue->length = 1;
+    if (has_popped && is_stream) queue->length = std::max<uint64_t>(queue->length, 1);
     if (!has_popped && queue->answer <= waiter.answers_at_try) queue->length = 0;
   }
 }
@@ -286,8 +304,11 @@ void PopQueues::note_answer(Queue& queue, std::string_view reply, bool is_tracke
   } else if (const uint64_t hash = xxh3_of(reply);
              std::exchange(queue.groups_hash, hash) != hash || has_failed || !queue.is_tracked) {
     // Only a standby relies on the lag, which a client can forge with XGROUP SETID.
-    const bool is_empty = is_stream && has_read_all(reply, queue.name->group) && is_standby(queue);
-    queue.length = is_empty ? 0 : 1;
+    const auto lag = is_stream ? lag_of(reply, queue.name->group) : std::nullopt;
+    const Session* first = queue.sleepers.empty()
+                               ? nullptr
+                               : relay_.clients.find_live(queue.sleepers.begin()->second.session);
+    queue.length = lag == 0U && is_standby(queue) ? 0 : reads_for(lag.value_or(0), first);
     queue.answer = ++answers_;
   }
   queue.is_tracked = !has_failed && is_tracked;
