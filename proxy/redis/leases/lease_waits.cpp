@@ -54,8 +54,8 @@ bool LeaseWaits::take_reply(Session& session, link::Link& link, std::string_view
   const bool refuses_evalsha =
       is_by_sha && is_refusal && base::lower(reply).find("evalsha") != std::string::npos;
   if (refuses_evalsha) refuses_evalsha_.insert(backend.number());
-  if (is_refusal &&
-      !refuses_evalsha) {  // this is no fault of the client, and the status must show it
+  if (is_refusal && !refuses_evalsha) {
+    // This is no fault of the client, and the status must show it.
     relay_.output.answer(
         session, pending.slot,
         "-MISCONF backend " + backend.label() +
