@@ -13,7 +13,8 @@ PIPELINE = 20
 class Load:
     """Four clients of each kind run until stop(). `problems` has each refused or lost connection and
     each wrong reply. `latencies` has the seconds of each round, by kind. A client rests for `pause`
-    seconds after a round."""
+    seconds after a round. `doubled` has a name for each PUBLISH that has counted its subscriber twice, as it
+    may while two processes run."""
 
     KINDS = ("connect", "pipeline", "block", "subscribe")
 
@@ -21,6 +22,7 @@ class Load:
         self.address = address
         self.pause = pause
         self.problems = []
+        self.doubled = []
         self.latencies = {kind: [] for kind in self.KINDS}
         self.rounds = {f"{kind}-{number}": 0 for kind in self.KINDS for number in range(4)}
         self.stopping = threading.Event()
@@ -64,13 +66,17 @@ class Load:
         expect(partner.ask("RPUSH", name, number), 1)
         expect(client.read(), [name.encode(), b"%d" % number])
 
-    @staticmethod
-    def _subscribe(client, partner, name, number):
+    def _subscribe(self, client, partner, name, number):
         channel = name.encode()
         expect(client.ask("SUBSCRIBE", channel), [b"subscribe", channel, 1])
-        expect(partner.ask("PUBLISH", channel, number), 1)
-        expect(client.read(), [b"message", channel, b"%d" % number])
-        expect(client.ask("UNSUBSCRIBE"), [b"unsubscribe", channel, 0])
+        count, message = partner.ask("PUBLISH", channel, number), [b"message", channel, b"%d" % number]
+        if count == 2:
+            self.doubled.append(name)
+        else:
+            expect(count, 1)
+        expect(client.read(), message)
+        reply = client.ask("UNSUBSCRIBE")
+        expect(client.read() if count == 2 and reply == message else reply, [b"unsubscribe", channel, 0])
 
 
 def expect(got, wanted):

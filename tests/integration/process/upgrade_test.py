@@ -58,17 +58,24 @@ class Clients(WithClients):
         proxy, _ = self.redis_pool(2, request_timeout="30s")
         load = Load(proxy.address(), pause=0.005)
         self.addCleanup(load.stop)
+
+        def go_on():
+            rounds = dict(load.rounds)
+            wait_until(lambda: load.has_gone_on(rounds), "a round of each client")
+
         olds = []
         for number in range(10):
             self.rewrite(proxy, f'request_timeout = "{30 + number}s"', f'request_timeout = "{31 + number}s"')
             self.assertIn("request_timeout", proxy.reload().stdout)
             self.rewrite(proxy, f"workers = {(2, 3, 1)[number % 3]}", f"workers = {(3, 1, 2)[number % 3]}")
             olds.append(upgrade(self, proxy).old)
-            rounds = dict(load.rounds)
-            wait_until(lambda: load.has_gone_on(rounds), "a round of each client")
+            go_on()
         self.assertEqual([old.wait(60) for old in olds], [0] * 10)
+        go_on()
+        load.doubled.clear()  # one process is left
+        go_on()
         load.stop()
-        self.assertEqual(load.problems, [])
+        self.assertEqual(load.problems + load.doubled, [])
 
     def test_a_client_keeps_what_it_has_said(self):
         path = self.path("p.sock")
