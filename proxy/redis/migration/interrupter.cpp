@@ -117,7 +117,6 @@ void Interrupter::end_attempts(Interruption& interruption) {
 }
 
 void Interrupter::try_later(Interruption& interruption, base::Duration delay) {
-  if (!interruption.is_move) return;
   interruption.due = relay_.turn.now() + delay;
   relay_.turn.wake_at(interruption.due);
 }
@@ -206,6 +205,9 @@ void Interrupter::go_on(Interruption& interruption) {
     if (!dispatch_again(interruption)) relay_.closer.give_up(pin);
   } else if (interruption.attempts < kMoveAttempts) {
     attempt(interruption);
+  } else if (!interruption.is_move || relay_.backends.is_outdated(pin)) {
+    // A rollout waits for each link with an older fence, and the command may block for ever.
+    relay_.closer.give_up(pin);
   } else if (interruption.state == State::kStays) {
     pin.become_ready();
   } else if (pin.redis.is_at_former_address ||

@@ -25,7 +25,8 @@ class Interrupter final : public Receiver {
  public:
   explicit Interrupter(Core& relay) : Receiver(relay.receivers), relay_(relay) {}
 
-  /// See Dialect::interrupt(). REQUIRES: the pinned link is retiring.
+  /// See Dialect::interrupt(). Closes the link if the server does not allow that.
+  /// REQUIRES: the pinned link is retiring.
   void interrupt(Session& session);
   /// Returns false unless the pinned link is ready, and its client waits only for a blocked
   /// command. Moves that command to another link; a WATCH counts as lost. If the server does not
@@ -50,8 +51,6 @@ class Interrupter final : public Receiver {
     std::vector<std::string> words;  ///< the blocked command
     std::vector<size_t> ids{};       ///< XREAD: the places of the IDs in `words`
     size_t open_questions = 0;       ///< for last IDs
-
-    // Only for move(), which has no runner that kills the connection.
     bool is_move = false;
     bool is_suspect = false;
     State state{};
@@ -65,7 +64,7 @@ class Interrupter final : public Receiver {
   /// Sends the first question that `link` needs.
   void begin_on(link::Link& link, Interruption& interruption);
   void end_attempts(Interruption& interruption);
-  /// Calls go_on() after `delay`, but only for move().
+  /// Calls go_on() after `delay`.
   void try_later(Interruption& interruption, base::Duration delay);
   void go_on(Interruption& interruption);
   /// Returns false if the command is left to others. Finishes the link's request.
