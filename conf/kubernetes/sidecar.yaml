@@ -56,14 +56,14 @@ spec:
       volumes:
         - {name: quorate-token, emptyDir: {}}
         - name: quorate
-          configMap: {name: quorate-sidecar}
+          configMap: {name: quorate-sidecar, items: [{key: sidecar.toml, path: quorate.toml}]}
         - name: quorate-secrets
           secret:
             secretName: quorate-cluster
             items:  # not `secret`, which would let this pod change the cluster
-              - {key: observer-secret, path: observer-secret}  # with sidecar.credentials: `key: observer.NAME`
+              - {key: observer.application, path: observer-secret}  # a name of sidecar.credentials
               - {key: sidecar-user, path: sidecar-user}
               - {key: sidecar-password, path: sidecar-password}
-              - {key: mac-key, path: mac-key}
+              # - {key: mac-key, path: mac-key}  # only for the mode byzantine
         - name: quorate-tls
           secret: {secretName: quorate-sidecar-tls, optional: true}

@@ -37,14 +37,11 @@ auth:
   enabled: null
   # A Secret with the key `password`. "" = the chart generates one.
   existingSecret: ""
-  # A Secret with the keys `secret`, `observer-secret`, `server-password` and `mac-key`, each from
-  # `--from-literal=KEY=$(openssl rand -base64 32)`, so without a newline.
+  # A Secret with the keys `secret`, `server-password` and `mac-key`, each from
+  # `--from-literal=KEY=$(openssl rand -base64 32)`, so without a newline. It also needs the keys of sidecar.credentials.
+  # Sidecars log in at Redis with `sidecar-password` and `sidecar-user`, a name that begins with "sidecar-".
   # "" = the chart generates them. `mac-key` belongs to the stored data; docs/operating/secrets.md rotates the others.
-  # The chart's Redis servers also need `other-server-password`, `sidecar-password` and `other-sidecar-password`,
-  # and two names that begin with "sidecar-": `sidecar-user` and `other-sidecar-user`.
   existingClusterSecret: ""
-  # The proxies also accept the key `second-secret` of that Secret, for a rotation of `secret`. It may be empty.
-  secondSecret: false
   # A Secret with the key `token`, with which the servers' agents drain their servers. "" = the chart generates one.
   existingAgentSecret: ""
 
@@ -123,8 +120,9 @@ upgrade:
   # The Job that runs before the pods change. Without it, the keys of servers that leave do not migrate.
   preUpgradeHook: true
   deadlineSeconds: 21600
-  # Only for Argo CD and `helm template`, which cannot see it: pods of servers still run release 0.3.0.
-  hasOldAgents: false
+  # Pods of servers may still run release 0.3.0, so the cluster version stays at 3. null = the chart looks at the pods.
+  # Argo CD and `helm template` cannot do that. There null is true, so set false when no such pod is left.
+  hasOldAgents: null
 
 podSecurityContext:
   runAsNonRoot: true
@@ -174,15 +172,10 @@ tls:
 sidecar:
   # The output of `quorate member voter-key`, with which they verify the voters.
   voterKey: ""
-  # They log in at the servers with `sidecar-user` and `sidecar-password`, and else with `server-password`.
-  # null = true, but false with existingServers, or if the release's sidecars have `server-password` already.
-  ownLogin: null
-  # One for each application, so that you can expel it alone: {shop: {pools: [main]}}. Its secret is the key
-  # `observer.shop` of the cluster's Secret. `second-observer.shop` must exist too, for rotations. It may be empty.
-  # `enabled: false` removes a credential; with --reuse-values, `null` does not.
-  credentials: {}
-  # The proxies accept `observer-secret`, which has all pools. Set it to false when each sidecar has a credential.
-  sharedSecret: true
+  # One name for each application, so that you can expel it alone. The secret of `shop` is the key `observer.shop` of the
+  # cluster's Secret. The name `observer_secret` stands for the key `observer-secret` of release 0.3.0.
+  # null = [application], and observer_secret too if that key exists. With auth.existingClusterSecret, only the latter.
+  credentials: null
 
 # Both need the Prometheus Operator.
 metrics:

@@ -144,7 +144,11 @@ class Agent {
     auto logins = read_server_logins(options_.logins);
     if (!logins.ok()) return logins.error();
     logins_ = std::move(logins).value();
-    if (logins_ == loaded_logins_) return std::nullopt;
+    // The server's container may restart alone.
+    const std::string info = ask(wire::encode_command({"INFO", "server"}));
+    const std::string run_id{redis::Info(info)["run_id"]};
+    if (run_id.empty()) return info;
+    if (logins_ == loaded_logins_ && run_id == run_id_) return std::nullopt;
     const std::string reply = ask(wire::encode_command({"ACL", "USERS"}));
     const wire::RespTree users = wire::tree_of(reply);
     if (users.elements.empty()) return reply;
@@ -155,6 +159,7 @@ class Agent {
         return "ACL SETUSER or ACL DELUSER has failed";
     }
     loaded_logins_ = logins_;
+    run_id_ = run_id;
     err_ << "the server has loaded " << options_.logins << "\n";
     return std::nullopt;
   }
@@ -176,6 +181,7 @@ class Agent {
   }
 
   JobStatus prepare_stop(base::Duration waited) {
+    if (!options_.logins.empty()) renew_logins();  // the wait may take minutes
     std::string reason = "no leader answers";
     if (const auto status = current_status(options_.admin)) {
       leader_seen_ = waited;
@@ -210,6 +216,7 @@ class Agent {
   unsigned repeats_left_ = 0;
   ServerLogins logins_;  // of the files
   ServerLogins loaded_logins_;
+  std::string run_id_;  // of the server that has loaded_logins_
   std::string logins_problem_;
   std::string loaded_certificate_;
   std::string last_reply_;        // to the request to load the certificate

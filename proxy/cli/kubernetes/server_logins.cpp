@@ -22,8 +22,15 @@ std::string login_file(const std::string& folder, const std::string& name) {
 
 ServerLogins logins_in(const std::string& folder) {
   ServerLogins logins{.passwords = read_server_passwords(folder), .sidecars = {}};
-  for (const std::string name : {"sidecar-", "other-sidecar-"})
-    logins.sidecars[login_file(folder, name + "user")] = login_file(folder, name + "password");
+  for (const std::string prefix : {"", "second-"}) {
+    // A rotation may change only the name, or only the password.
+    const auto part = [&](const std::string& name) {
+      std::string text = login_file(folder, prefix + name);
+      return text.empty() ? login_file(folder, name) : text;
+    };
+    std::string password = part("sidecar-password");
+    if (!password.empty()) logins.sidecars[part("sidecar-user")].push_back(std::move(password));
+  }
   return logins;
 }
 
@@ -32,7 +39,7 @@ ServerLogins logins_in(const std::string& folder) {
 std::vector<std::string> read_server_passwords(const std::string& folder) {
   if (folder.empty()) return {};
   std::vector<std::string> passwords = {login_file(folder, "server-password"),
-                                        login_file(folder, "other-server-password")};
+                                        login_file(folder, "second-server-password")};
   std::erase(passwords, "");
   return passwords;
 }
@@ -41,38 +48,34 @@ base::Result<ServerLogins, std::string> read_server_logins(const std::string& fo
   const ServerLogins logins = logins_in(folder);
   // The kubelet replaces all files at once, but perhaps between two reads.
   if (logins != logins_in(folder)) return base::Failure{std::string("the files are changing")};
-  bool has_passwords = logins.passwords.size() == 2;
-  for (const auto& [user, password] : logins.sidecars) {
-    has_passwords = has_passwords && !password.empty();
-    if (!user.starts_with(kSidecarUserPrefix) || logins.sidecars.size() != 2) {
-      return base::Failure{"sidecar-user and other-sidecar-user must differ, and begin with " +
-                           std::string(kSidecarUserPrefix)};
-    }
+  if (login_file(folder, "server-password").empty())
+    return base::Failure{"server-password in " + folder + " is missing or empty"};
+  for (const auto& [user, passwords] : logins.sidecars) {
+    if (!user.starts_with(kSidecarUserPrefix))
+      return base::Failure{"a sidecar-user must begin with " + std::string(kSidecarUserPrefix)};
   }
-  if (!has_passwords) return base::Failure{"a password in " + folder + " is missing or empty"};
   return logins;
 }
 
 std::vector<std::string> requests_for(const ServerLogins& logins, std::string_view sidecar_rules,
                                       const wire::RespTree& users) {
   std::vector<std::string> requests;
-  const auto add = [&requests](const std::vector<std::string_view>& words) {
-    wire::append_command(requests.emplace_back(), words);
+  const auto set_user = [&requests](std::string_view user, std::string_view rules,
+                                    const std::vector<std::string>& passwords) {
+    std::vector<std::string> words = {"ACL", "SETUSER", std::string(user)};
+    while (!rules.empty()) words.emplace_back(base::cut_at(rules, ' '));
+    for (const std::string& password : passwords) words.push_back('>' + password);
+    const std::vector<std::string_view> views(words.begin(), words.end());
+    wire::append_command(requests.emplace_back(), views);
   };
-  for (const auto& [user, password] : logins.sidecars) {
-    const std::string rule = '>' + password;
-    std::vector<std::string_view> words = {"ACL", "SETUSER", user, "reset", "on", rule};
-    for (std::string_view rest = sidecar_rules; !rest.empty();)
-      words.push_back(base::cut_at(rest, ' '));
-    add(words);
-  }
+  for (const auto& [user, passwords] : logins.sidecars)
+    set_user(user, "reset on " + std::string(sidecar_rules), passwords);
   for (const wire::RespTree& user : users.elements) {
     if (user.text.starts_with(kSidecarUserPrefix) && !logins.sidecars.contains(user.text))
-      add({"ACL", "DELUSER", user.text});
+      requests.push_back(wire::encode_command({"ACL", "DELUSER", user.text}));
   }
   // This comes last, so that the agent can still log in after a failure.
-  add({"ACL", "SETUSER", "default", "resetpass", '>' + logins.passwords.at(0),
-       '>' + logins.passwords.at(1)});
+  set_user("default", "resetpass", logins.passwords);
   return requests;
 }
 

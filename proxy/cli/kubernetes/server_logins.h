@@ -1,10 +1,10 @@
-// The logins of the chart's Redis servers. Each kind has two, so that one can change while the
-// proxies use the other. They are files, named like the keys of the chart's Secret:
+// The logins of the chart's Redis servers. They are files, named like the keys of the chart's
+// Secret. During a rotation, the second ones are valid too. Only server-password must exist.
 //
-//   server-password                  other-server-password                        the default user
-//   sidecar-user, sidecar-password   other-sidecar-user, other-sidecar-password   the sidecars
+//   the default user   server-password, second-server-password
+//   the sidecars       sidecar-user, sidecar-password, second-sidecar-user, second-sidecar-password
 //
-// A server starts with these logins, and its agent gives it each later change.
+// A server starts with only server-password. Its agent gives it the rest, and each later change.
 #pragma once
 
 #include <map>
@@ -18,8 +18,8 @@
 namespace quorate::cli::kubernetes {
 
 struct ServerLogins {
-  std::vector<std::string> passwords;           ///< of the default user
-  std::map<std::string, std::string> sidecars;  ///< the password of each user
+  std::vector<std::string> passwords;                        ///< of the default user
+  std::map<std::string, std::vector<std::string>> sidecars;  ///< the passwords of each user
 
   bool operator==(const ServerLogins&) const = default;
 };
@@ -27,7 +27,7 @@ struct ServerLogins {
 /// Returns those passwords of the default user that can be read. `folder` may be empty.
 std::vector<std::string> read_server_passwords(const std::string& folder);
 
-/// Fails unless the files are all there, and belong to one version of the Secret.
+/// Fails if a login is not valid, or if the files belong to two versions of the Secret.
 base::Result<ServerLogins, std::string> read_server_logins(const std::string& folder);
 
 /// Returns the requests that leave a server with exactly these logins. They delete each former user

@@ -186,15 +186,15 @@ class ChartTest(PackageTest):
             self.writer.errors.clear()
         self.assertNotRegex(self.nodes.logs(), REPORTS)
 
-    def start_sidecars(self, secret_key="observer-secret"):
-        """Returns the names of their pods."""
+    def start_sidecars(self, text=None):
+        """Returns the names of their pods. `text` replaces sidecar.yaml."""
 
         def ready():
             return [
                 name for name, pod in self.nodes.pods.copy().items() if name.startswith("application") and pod.is_ready
             ]
 
-        self.api.create(*manifests(read(FOLDER, "sidecar.yaml").replace("key: observer-secret", f"key: {secret_key}")))
+        self.api.create(*manifests(text or read(FOLDER, "sidecar.yaml")))
         self.wait(lambda: len(ready()) == 2, "the sidecars")
         return ready()
 

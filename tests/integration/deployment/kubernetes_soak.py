@@ -159,7 +159,8 @@ class Variants(ChartTest):
             self.check_keys(
                 allows_errors=any(words in self.nodes.log(f"{pod}.quorate") for pod in PROXIES for words in STALLS)
             )
-        self.check_sidecars(self.start_sidecars())
+        text = read(FOLDER, "sidecar.yaml")
+        self.check_sidecars(self.start_sidecars(text.replace("# - {", "- {") if consistency == "byzantine" else text))
         self.must_helm("test", "quorate")
 
     def test_a_quorum_pool_rolls_grows_and_shrinks(self):
@@ -280,43 +281,6 @@ class Variants(ChartTest):
         self.crash("quorate-2", loses_volumes=True)
         self.wait(lambda: self.voters() == 3, "three voters")
         self.await_all_well()
-
-
-class Secrets(ChartTest):
-    def test_the_secrets_rotate_and_a_credential_is_expelled_without_a_restart(self):
-        self.start_kubernetes()
-        self.install("shards=1,consistency=none")
-        pods = {pod for pod in self.nodes.pods.values() if pod.is_ready}
-        self.start_writer()
-        self.upgrade("auth.secondSecret=true,sidecar.sharedSecret=false,sidecar.credentials.shop.pools={main}")
-        sidecars = self.start_sidecars("observer.shop")
-
-        def observers():
-            return [one["name"] for one in self.status()["fleet"]["proxies"] if one["name"].startswith("shop/")]
-
-        def set_secrets(first, second, *more_readers):
-            logs = [f"{pod}.quorate" for pod in ("quorate-0", "quorate-1", "quorate-2", *more_readers)]
-            before = {log: self.nodes.log(log).count("renewed") for log in logs}
-            keys = {"secret": first[0], "observer.shop": first[1]}
-            keys |= {"second-secret": second[0], "second-observer.shop": second[1]}
-            self.api.patch("secrets/quorate-cluster", {"stringData": keys})
-            self.wait(lambda: all(self.nodes.log(log).count("renewed") > before[log] for log in logs), "the renewal")
-
-        self.wait(lambda: len(observers()) == 2, "the stats of the sidecars")
-        stored = self.nodes.files_of({"secret": {"name": "quorate-cluster"}})
-        old, new = (stored["secret"].decode(), stored["observer.shop"].decode()), ("n" * 32, "m" * 32)
-        set_secrets(old, new)
-        set_secrets(new, old, *sidecars)
-        set_secrets(new, new)
-        self.check_keys()
-        self.check_sidecars(sidecars)
-        self.assertNotIn("has been removed", self.nodes.log("quorate-0.quorate"))
-
-        self.upgrade("sidecar.credentials.shop.enabled=false")
-        self.wait(lambda: not observers(), "the sidecars to be expelled")
-        self.assertEqual(self.nodes.files_of({"secret": {"name": "quorate-cluster"}})["secret"].decode(), new[0])
-        self.check_keys()
-        self.assertLess(pods, set(self.nodes.pods.values()))
 
 
 if __name__ == "__main__":

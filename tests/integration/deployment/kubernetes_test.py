@@ -20,11 +20,12 @@ SCHEDULING = (
     "{0}.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].weight=1,"
     "{0}.podLabels.team=shop,{0}.resources.limits.cpu=2"
 )
+LOGIN_KEYS = "server-password", "sidecar-user", "sidecar-password"
 VARIANTS = [
     "shards=1,consistency=none,auth.enabled=false,servers.persistence.enabled=false,networkPolicy.enabled=false",
     "consistency=async,replicasPerShard=2,proxies.count=5,pool.rule[0].prefix=a:,pool.rule[0].consistency=all",
     "consistency=quorum,quorumServers=5,pool.sweep_rate=5000000,auth.existingSecret=a,auth.existingClusterSecret=b",
-    "auth.secondSecret=true,sidecar.sharedSecret=false,sidecar.credentials.shop.pools={main}",
+    "sidecar.credentials={shop,observer_secret}",
     "consistency=byzantine,tls.enabled=true,tls.certManager.issuerRef.name=company,service.sentinel=true",
     "protocol=memcached,auth.enabled=true,tls.enabled=true,upgrade.allowKeyLoss=true",
     "existingServers.backends[0]={a:6379,b:6379},existingServers.passwordSecret=a,existingServers.caSecret=b",
@@ -69,7 +70,7 @@ class Manifests(ChartTest):
             """Yields the keys of Secrets that a part of a manifest names, or the name of a whole Secret."""
             if isinstance(part, dict) and (source := part.get("secret") or part.get("secretKeyRef")):
                 keys = [one["key"] for one in source.get("items", [source]) if "key" in one]
-                yield from keys or [source["secretName"].removeprefix("shop-quorate-")]
+                yield from keys or [(source.get("secretName") or source["name"]).removeprefix("shop-quorate-")]
             elif isinstance(part, (dict, list)):
                 for one in part.values() if isinstance(part, dict) else part:
                     yield from secrets_in(one)
@@ -84,30 +85,36 @@ class Manifests(ChartTest):
                     found[container["name"]] = set(secrets_in([container, volumes]))
             return found
 
+        logins = {one + key for one in ("", "second-") for key in LOGIN_KEYS}
         for values, expected in {
-            "shards=1": {"redis": {"server-password"}, "agent": {"server-password", "token"}, "write": {"password"}},
-            "tls.enabled=true": {"agent": {"server-password", "token", "server-tls"}, "write": {"password", "ca.crt"}},
+            "shards=1": {"redis": {"server-password"}, "agent": {*logins, "token"}, "write": {"password"}},
+            "tls.enabled=true": {"agent": {*logins, "token", "server-tls"}, "write": {"password", "ca.crt"}},
             "protocol=memcached": {"memcached": set(), "agent": {"token"}, "servers": set()},
-            "consistency=byzantine": {"redis": {"server-password"}, "agent": {"server-password"}},
+            "consistency=byzantine": {"redis": {"server-password"}, "agent": logins},
         }.items():
             found = held(values)
             self.assertEqual({name: found[name] for name in expected}, expected, values)
-            self.assertEqual({name for name in found if "secret" in found[name]}, {"quorate", "apply"})
-            self.assertFalse(found["apply"] & {"observer-secret", "password", "token"})
+            self.assertEqual({name for name in found if found[name] & {"secret", "cluster"}}, {"quorate", "apply"})
+            self.assertFalse(found["apply"] & {"cluster", "password", "token"})
 
     @slow
-    def test_a_credential_and_a_second_secret_restart_no_pod(self):
-        plain = self.render("shards=1")
-        more = self.render(
-            "shards=1,auth.secondSecret=true,sidecar.sharedSecret=false,sidecar.credentials.a.pools={main}"
-        )
-        self.assertEqual(*([one for one in objects if one["kind"] == "StatefulSet"] for objects in (plain, more)))
-        named = {(one["kind"], one["metadata"]["name"]): one.get("data") for one in more}
-        self.assertRegex(named["ConfigMap", "shop-quorate"]["quorate.toml"], r"(?s)\nsecond_secret.*\[observer.a\]")
-        self.assertNotIn("observer_secret", named["ConfigMap", "shop-quorate"]["quorate.toml"])
-        self.assertNotIn("[observer.", named["ConfigMap", "shop-quorate-sidecar"]["quorate.toml"])
-        secret = named["Secret", "shop-quorate-cluster"]
-        self.assertEqual([bool(secret[key]) for key in ("observer.a", "second-observer.a", "second-secret")], [1, 0, 0])
+    def test_a_credential_restarts_no_pod_and_only_an_own_secret_keeps_the_ways_of_the_last_release(self):
+        def named(values):
+            return {(one["kind"], one["metadata"]["name"]): one for one in self.render(values)}
+
+        plain, more = named("shards=1"), named("shards=1,sidecar.credentials={a,observer_secret}")
+        self.assertEqual(*([one for one in all.values() if one["kind"] == "StatefulSet"] for all in (plain, more)))
+        for objects, expected in (
+            (plain, ["[observer.application]"]),
+            (more, ["observer_secret", "[observer.a]"]),
+            (named("auth.existingClusterSecret=a"), ["max_cluster_version", "observer_secret"]),
+            (
+                named("auth.existingClusterSecret=a,upgrade.hasOldAgents=false,sidecar.credentials={b}"),
+                ["[observer.b]"],
+            ),
+        ):
+            text = objects["ConfigMap", "shop-quorate"]["data"]["proxy.toml"]
+            self.assertEqual(re.findall(r"(?m)^(?:\[observer\S+|observer_secret|max_cluster_version)", text), expected)
 
     @slow
     def test_the_api_server_and_the_program_accept_each_variant(self):
@@ -121,11 +128,13 @@ class Manifests(ChartTest):
             "ca.crt": certificate.ca,
             "server-ca.crt": certificate.ca,
         }
-        for name in "secret", "observer-secret", "server-password", "password", "mac-key", "agent-token":
+        for name in "observer-secret", "server-password", "password", "mac-key", "agent-token":
             files[name] = self.write(name, base64.b64encode(os.urandom(32)).decode())
         for name in "sidecar-user", "sidecar-password":
             files[name] = self.write(name, name)
-        for name in "second-secret", "observer.shop", "second-observer.shop":
+        for name in (
+            one + key for one in ("", "second-") for key in ("secret", "observer.shop", "observer.application")
+        ):
             files[name] = self.write(name, base64.b64encode(os.urandom(32)).decode())
         for one in {str(one): one for values in VARIANTS for one in self.render(values)}.values():
             self.assertEqual(api.create(one, "dryRun=All"), "")
@@ -196,19 +205,19 @@ class LifeCycle(ChartTest):
         self.must_helm("test", "quorate")
 
     @slow
-    def test_the_logins_of_the_servers_rotate_under_load_without_a_restart(self):
+    def test_the_secrets_rotate_under_load_and_a_credential_is_expelled_without_a_restart(self):
         def secret():
             return {
                 key: one.decode() for key, one in self.nodes.files_of({"secret": {"name": "quorate-cluster"}}).items()
             }
 
-        def counts(words, logs):
-            return [self.nodes.log(one).count(words) for one in logs]
+        def put(first, second, readers):
+            def loads():
+                return [len(re.findall("has loaded|renewed", self.nodes.log(one))) for one in readers]
 
-        def put(keys, words, logs):
-            before = counts(words, logs)
+            before, keys = loads(), first | {f"second-{key}": value for key, value in second.items()}
             self.api.patch("secrets/quorate-cluster", {"stringData": keys})
-            self.wait(lambda: all(map(operator.gt, counts(words, logs), before)), words)
+            self.wait(lambda: all(map(operator.gt, loads(), before)), "the new files")
             self.check_keys()
             self.check_sidecars(sidecars)
 
@@ -216,38 +225,38 @@ class LifeCycle(ChartTest):
             client = self.enterContext(Resp(f"{self.nodes.pods['quorate-shard-0-0'].address}:6379"))
             return client, client.ask("AUTH", user, password)
 
-        def other(login):
-            return {f"other-{key}": value for key, value in login.items()}
+        def observers():
+            return [one for one in self.status()["fleet"]["proxies"] if one["name"].startswith("application/")]
 
         self.start_kubernetes()
         self.install("shards=1")
         self.start_writer()
         sidecars = self.start_sidecars()
         pods = dict(self.nodes.pods)
-        agents = [f"quorate-shard-0-{n}.agent" for n in range(2)]
-        proxies = [f"{pod}.quorate" for pod in ("quorate-0", "quorate-1", "quorate-2", *sidecars)]
-        keys = "server-password", "sidecar-user", "sidecar-password"
-        old = {key: secret()[key] for key in keys}
-        new, unused = ({key: f"sidecar-{word}-{n}" for n, key in enumerate(keys)} for word in ("new", "unused"))
+        readers = [f"quorate-shard-0-{n}.agent" for n in range(2)] + [f"quorate-{n}.quorate" for n in range(3)]
+        old = {key: secret()[key] for key in (*LOGIN_KEYS, "secret", "observer.application")}
+        new = {key: f"sidecar-{os.urandom(16).hex()}" for key in old}
         intruder, _ = log_in(old["sidecar-user"], old["sidecar-password"])
         self.assertIn(b"NOPERM", intruder.ask("CONFIG", "GET", "*"))
 
-        put(other(new), "has loaded", agents)
-        put({**new, **other(old)}, "renewed", proxies)
-        put(other(unused), "has loaded", agents)
+        put(old, new, readers)
+        put(new, old, readers + [f"{pod}.quorate" for pod in sidecars])
+        put(new, new, readers)
         self.assertTrue(intruder.at_end())
         self.assertIn(b"WRONGPASS", log_in("default", old["server-password"])[1])
+        self.assertNotIn("has been removed", self.nodes.log("quorate-0.quorate"))
         self.assertEqual([name for name, pod in pods.items() if self.nodes.pods[name] is not pod], [])
 
         self.upgrade("servers.maxMemoryMiB=600")  # each server restarts, and each becomes a replica
-        self.assertEqual({key: secret()[key] for key in keys}, new)
+        self.assertEqual({key: secret()[key] for key in new}, new)
         self.check_keys()
         self.check_sidecars(sidecars)
 
-        self.check_refused("auth.existingClusterSecret=quorate", "needs the key server-password")
-        self.upgrade("sidecar.ownLogin=false")
-        self.upgrade("sidecar.ownLogin=null")  # as after release 0.3.0
-        self.assertIn("server-password", str(self.api.get("configmaps/quorate-sidecar")["data"]))
+        self.wait(lambda: len(observers()) == 2, "the stats of the sidecars")
+        self.upgrade("sidecar.credentials={shop}")
+        self.wait(lambda: not observers(), "the sidecars to be expelled")
+        self.check_keys()
+        self.assertIs(self.nodes.pods["quorate-0"], pods["quorate-0"])
 
 
 if __name__ == "__main__":

@@ -300,9 +300,10 @@ class Nodes:
             else (volume["configMap"], self.config_maps, str.encode)
         )
         name = source.get("name") or source["secretName"]
-        data = {} if source.get("optional") and name not in objects else objects[name]["data"]
+        is_optional = source.get("optional")
+        data = {} if is_optional and name not in objects else objects[name]["data"]
         paths = {one["path"]: one["key"] for one in source.get("items", [])} or {key: key for key in data}
-        return {path: decode(data[key]) for path, key in paths.items()}
+        return {path: decode(data[key]) for path, key in paths.items() if key in data or not is_optional}
 
     def log(self, name):
         """`name` is "POD.CONTAINER". The log includes that of earlier pods with this name."""

@@ -264,6 +264,17 @@ class Sidecars(SidecarsTest):
         self.primary_of(self.voter, self.servers).freeze()
         self.assertEqual(client.ask(*script), 2)
 
+    def test_without_client_unblock_a_blocked_client_holds_up_no_rollout(self):
+        self.start("none")
+        (server,) = self.servers
+        ask(server, "ACL", "SETUSER", "sidecar-1", "-client|unblock")
+        client, worker = (self.enterContext(Resp(self.sidecar.proxy.address())) for _ in range(2))
+        worker.send("BRPOP", "jobs", 0)
+        wait_until(lambda: b"blocked_clients:1" in ask(server, "INFO", "clients"), "the client to block")
+        self.ok(self.voter.cli("pool", "rollout", "--prefix", "l:", "--leases", "on", "--yes"))
+        self.assertTrue(worker.at_end())
+        self.assertEqual(client.ask_all([("LPUSH", "jobs", 1), ("RPOP", "jobs")]), [1, b"1"])
+
     def test_what_needs_more_rights_gets_a_clear_error(self):
         self.start("none")
         client = self.enterContext(Resp(self.sidecar.proxy.address()))
@@ -490,7 +501,7 @@ class Agent(LoginsTest):
         def put(passwords, users):
             folder = self.path("-".join([*passwords, *users]))
             os.mkdir(folder)
-            for prefix, password, user in zip(("", "other-"), passwords, users):
+            for prefix, password, user in zip(("", "second-"), passwords, users):
                 for name, text in ("server-password", password), ("sidecar-user", user), ("sidecar-password", user):
                     self.write(f"{folder}/{prefix}{name}", text)
             os.symlink(folder, self.path("link"))
@@ -516,7 +527,7 @@ class Agent(LoginsTest):
         self.assertIn(b"NOPERM", intruder.ask("ACL", "LIST"))
         subscriber.ask("SUBSCRIBE", "news")
         for passwords, users, why in (
-            (("second", ""), ("sidecar-2", "sidecar-3"), "missing or empty"),
+            (("", "second"), ("sidecar-2", "sidecar-3"), "missing or empty"),
             (("second", "third"), ("sidecar-2", "tester"), "begin with sidecar-"),
         ):
             put(passwords, users)
@@ -527,6 +538,20 @@ class Agent(LoginsTest):
         self.assertEqual(ask(server, "ACL", "USERS"), [b"default", b"sidecar-2", b"sidecar-3", b"tester"])
         self.assertIn(b"WRONGPASS", self.enterContext(Resp(server.address)).ask("AUTH", "first"))
         self.assertEqual([self.log_in(server, one).ask("PUBLISH", "news", 1) for one in ("second", "third")], [1, 1])
+
+        server.kill()
+        server.command[server.command.index("first")] = "second"
+        server.start()
+        loaded(3)
+        self.log_in(server, "sidecar-3", "sidecar-3")
+        put(("third",), ("",))  # a Secret of release 0.3.0
+        loaded(4)
+        self.assertEqual(ask(server, "ACL", "USERS"), [b"default", b"tester"])
+        put(("third",), ("sidecar-4",))
+        loaded(5)
+        os.replace(self.write("name", "sidecar-5"), self.path("logins/second-sidecar-user"))
+        loaded(6)
+        self.log_in(server, "sidecar-5", "sidecar-4")
 
 
 if __name__ == "__main__":

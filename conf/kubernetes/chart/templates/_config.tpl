@@ -1,4 +1,7 @@
-{{/* The configuration files. A ROLE is "proxy", "sidecar" or "job"; the last two are observers. */}}
+{{/*
+The configuration files. A ROLE is "proxy", "sidecar" or "job"; the last two are observers.
+"old-proxy" and "old-sidecar" are for the pods of release 0.3.0, which know fewer keys and mount other secrets.
+*/}}
 
 {{/* Prints a value as TOML, on one line. */}}
 {{- define "quorate.toml" -}}
@@ -13,7 +16,8 @@
 
 {{/* Takes (list $ ROLE). Prints all but the pool. A change of this part restarts the proxies. */}}
 {{- define "quorate.processConfig" -}}
-{{- $role := last . }}
+{{- $role := last . | trimPrefix "old-" }}
+{{- $isOld := last . | hasPrefix "old-" }}
 {{- with first . }}
 {{- $name := include "quorate.name" . }}
 {{- $voters := include "quorate.proxyAddresses" (list . .Values.proxies.count 7400) | splitList "," }}
@@ -30,7 +34,7 @@ level = "{{ $serves | ternary .Values.proxies.logLevel "warn" }}"
 
 [admin]
 listen = "{{ $serves | ternary "0.0.0.0" "127.0.0.1" }}:9180"
-{{- if and (eq $role "proxy") (include "quorate.agentSecret" .) }}
+{{- if and (eq $role "proxy") (not $isOld) (include "quorate.agentSecret" .) }}
 operator = [{ name = "agent", role = "drain", token = "${file:/run/secrets/quorate/agent-token}" }]
 {{- end }}
 
@@ -42,7 +46,7 @@ election_timeout = "{{ .Values.proxies.electionTimeout }}"
 member = "${env:POD}"
 listen = "0.0.0.0:7400"
 data_dir = "/var/lib/quorate/member"
-{{- if include "quorate.hasOldAgents" . }}
+{{- if and (not $isOld) (include "quorate.hasOldAgents" .) }}
 max_cluster_version = 3
 {{- end }}
 bootstrap = [
@@ -62,12 +66,12 @@ voter_key = {{ quote . }}
 {{- else }}
 secret = "${file:/run/secrets/quorate/secret}"
 {{- end }}
-{{- if and (eq $role "proxy") .Values.auth.secondSecret }}
-second_secret = "${file:/run/secrets/cluster/second-secret}"
-{{- end }}
-{{- if $serves }}
-{{- if or (eq $role "sidecar") (ne (toString .Values.sidecar.sharedSecret) "false") }}
+{{- if or $isOld (eq $role "sidecar") }}
 observer_secret = "${file:/run/secrets/quorate/observer-secret}"
+{{- else if eq $role "proxy" }}
+second_secret = "${file:/run/secrets/cluster/second-secret}"
+{{- if include "quorate.credentials" . | fromJsonArray | has "observer_secret" }}
+observer_secret = "${file:/run/secrets/cluster/observer-secret}"
 {{- end }}
 {{- else }}
 member = "{{ $name }}-{{ $role }}"
@@ -93,20 +97,21 @@ ca = "/run/secrets/quorate/server-ca.crt"
 {{/* Takes (list $ ROLE). */}}
 {{- define "quorate.config" -}}
 {{ include "quorate.processConfig" . }}
-{{- $role := last . }}
+{{- $role := last . | trimPrefix "old-" }}
+{{- $isOld := last . | hasPrefix "old-" }}
 {{- with first . }}
 {{- $root := . }}
 {{- $existing := .Values.existingServers }}
 {{- $mode := include "quorate.consistency" . }}
 {{- $isRedis := eq .Values.protocol "redis" }}
 
-{{- range $name, $credential := eq $role "proxy" | ternary .Values.sidecar.credentials dict }}
-{{- if ne (toString $credential.enabled) "false" }}
+{{- if and (eq $role "proxy") (not $isOld) }}
+{{- range without (include "quorate.credentials" . | fromJsonArray) "observer_secret" }}
 
-[observer.{{ $name }}]
-secret = "${file:/run/secrets/cluster/observer.{{ $name }}{{ "}" }}"
-second_secret = "${file:/run/secrets/cluster/second-observer.{{ $name }}{{ "}" }}"
-pools = {{ include "quorate.toml" $credential.pools }}
+[observer.{{ . }}]
+secret = "${file:/run/secrets/cluster/observer.{{ . }}{{ "}" }}"
+second_secret = "${file:/run/secrets/cluster/second-observer.{{ . }}{{ "}" }}"
+pools = ["main"]
 {{- end }}
 {{- end }}
 
@@ -133,7 +138,7 @@ pools = {{ include "quorate.toml" $credential.pools }}
 {{- $_ = set $pool "password_hosts" (list (empty $existing.backends | ternary (printf "*.%s-servers.%s" (include "quorate.name" .) (include "quorate.domain" .)) "*")) }}
 {{- end }}
 {{- with $existing.user }}{{ $_ = set $login "user" . }}{{ end }}
-{{- if and $login.password (eq $role "sidecar") (include "quorate.hasSidecarLogin" .) }}
+{{- if and $login.password (eq $role "sidecar") (not $isOld) }}
 {{- $login = dict "user" "${file:/run/secrets/quorate/sidecar-user}" "password" "${file:/run/secrets/quorate/sidecar-password}" }}
 {{- end }}
 {{- if $existing.caSecret }}

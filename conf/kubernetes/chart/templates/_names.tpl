@@ -36,16 +36,16 @@
 {{ .Values.auth.existingClusterSecret | default (printf "%s-cluster" (include "quorate.name" .)) }}
 {{- end }}
 
-{{/* The sidecars of release 0.3.0 mount only server-password, so an upgrade leaves it in their file. */}}
-{{- define "quorate.hasSidecarLogin" -}}
-{{- $stored := (lookup "v1" "ConfigMap" .Release.Namespace (print (include "quorate.name" .) "-sidecar")).data | toJson }}
-{{- $byDefault := not (or .Values.existingServers.backends (contains "/server-password}" $stored)) }}
-{{- if kindIs "bool" .Values.sidecar.ownLogin | ternary .Values.sidecar.ownLogin $byDefault }}yes{{ end }}
+{{/* The names of the sidecars' credentials, as a JSON list. See sidecar.credentials in values.yaml. */}}
+{{- define "quorate.credentials" -}}
+{{- $stored := (lookup "v1" "Secret" .Release.Namespace (include "quorate.clusterSecret" .)).data | default dict }}
+{{- if kindIs "slice" .Values.sidecar.credentials }}
+{{- toJson .Values.sidecar.credentials }}
+{{- else if .Values.auth.existingClusterSecret -}}
+["observer_secret"]
+{{- else -}}
+["application"{{ if hasKey $stored "observer-secret" }}, "observer_secret"{{ end }}]
 {{- end }}
-
-{{/* The keys of the cluster's Secret that have the logins of the chart's Redis servers. */}}
-{{- define "quorate.loginKeys" -}}
-server-password other-server-password sidecar-user sidecar-password other-sidecar-user other-sidecar-password
 {{- end }}
 
 {{/* The Secret with the agents' token. Prints "" if no agent drains its server. */}}

@@ -5,7 +5,12 @@ Until its pod has stopped, it needs its file, the peer port, and cluster version
 
 {{- define "quorate.hasOldAgents" -}}
 {{- if include "quorate.agentSecret" . }}
+{{- if kindIs "bool" .Values.upgrade.hasOldAgents }}
 {{- if .Values.upgrade.hasOldAgents }}yes{{ end }}
+{{- else if .Values.auth.existingClusterSecret }}
+{{- /* Argo CD and `helm template` find neither this Secret nor the pods. */}}
+{{- if not (lookup "v1" "Secret" .Release.Namespace .Values.auth.existingClusterSecret) }}yes{{ end }}
+{{- end }}
 {{- range $set := include "quorate.serverSets" . | fromYamlArray }}
 {{- range until (int $set.size) }}
 {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $set.name .) }}

@@ -88,7 +88,11 @@ spec:
 {{- $isProxy := eq (last .) "proxy" }}
 {{- with first . -}}
 - name: config
-  configMap: {name: {{ include "quorate.name" . }}{{ if not $isProxy }}-apply{{ end }}}
+  {{- if $isProxy }}
+  configMap: {name: {{ include "quorate.name" . }}, items: [{key: proxy.toml, path: quorate.toml}]}
+  {{- else }}
+  configMap: {name: {{ include "quorate.name" . }}-apply}
+  {{- end }}
 - name: secrets
   projected:
     defaultMode: 288  # 0440
@@ -97,9 +101,6 @@ spec:
           name: {{ include "quorate.clusterSecret" . }}
           items:
             - {key: secret, path: secret}
-            {{- if $isProxy }}
-            - {key: observer-secret, path: observer-secret}
-            {{- end }}
             - {key: mac-key, path: mac-key}
             {{- if not .Values.existingServers.passwordSecret }}
             - {key: server-password, path: server-password}

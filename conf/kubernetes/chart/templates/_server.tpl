@@ -33,9 +33,7 @@ tls-ca-cert-file /run/secrets/tls/ca.crt
 {{- $isRedis := eq .Values.protocol "redis" }}
 {{- /* The servers of a quorum pool are not drained, so their pods get no token. */}}
 {{- $drains := include "quorate.agentSecret" . }}
-{{- $secret := include "quorate.clusterSecret" . }}
-{{- $logins := include "quorate.loginKeys" . | splitList " " }}
-{{- $rules := include "quorate.sidecarRules" . -}}
+{{- $secret := include "quorate.clusterSecret" . -}}
 metadata:
   labels:
     {{- merge (fromYaml $selector) $servers.podLabels | toYaml | nindent 4 }}
@@ -51,17 +49,10 @@ spec:
       restartPolicy: Always
       {{- include "quorate.container" (list . ($isRedis | ternary $servers.redisImage $servers.memcachedImage) $servers.resources) | nindent 6 }}
       {{- if $isRedis }}
-      {{- $users := list
-        "--user default on >$(SERVER_PASSWORD) >$(OTHER_SERVER_PASSWORD) ~* &* +@all"
-        "--user $(SIDECAR_USER) on >$(SIDECAR_PASSWORD)" $rules
-        "--user $(OTHER_SIDECAR_USER) on >$(OTHER_SIDECAR_PASSWORD)" $rules }}
-      command: [redis-server, /etc/quorate/redis.conf]
-      args: {{ join " " $users | splitList " " | toRawJson }}
+      command: [redis-server, /etc/quorate/redis.conf, --requirepass, $(PASSWORD)]
       env:
-        {{- range $logins }}
-        - name: {{ replace "-" "_" . | upper }}
-          valueFrom: {secretKeyRef: {name: {{ $secret }}, key: {{ . }}}}
-        {{- end }}
+        - name: PASSWORD
+          valueFrom: {secretKeyRef: {name: {{ $secret }}, key: server-password}}
       {{- else }}
       command:
         - memcached
@@ -108,7 +99,7 @@ spec:
         {{- if $isRedis }}
         - --redis=unix:/run/server/redis.sock
         - --logins=/run/secrets/logins
-        - {{ print "--sidecar-rules=" $rules | quote }}
+        - {{ print "--sidecar-rules=" (include "quorate.sidecarRules" .) | quote }}
         {{- if $drains }}
         - --redis-config=/etc/quorate/redis.conf
         {{- end }}
@@ -153,9 +144,11 @@ spec:
       secret:
         secretName: {{ $secret }}
         defaultMode: 288  # 0440
+        optional: true  # for the keys
         items:
-          {{- range $logins }}
+          {{- range list "server-password" "sidecar-user" "sidecar-password" }}
           - {key: {{ . }}, path: {{ . }}}
+          - {key: second-{{ . }}, path: second-{{ . }}}
           {{- end }}
     {{- end }}
     - {name: socket, emptyDir: {}}

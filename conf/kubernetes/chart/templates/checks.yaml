@@ -19,16 +19,6 @@
 {{- fail "existingServers.backends has a list for each shard with the consistency async or all, and else is flat" }}
 {{- end }}
 {{- end }}
-{{- if and .Values.auth.existingClusterSecret (eq .Values.protocol "redis") (not $existing.backends) }}
-{{- with lookup "v1" "Secret" .Release.Namespace .Values.auth.existingClusterSecret }}
-{{- $stored := .data | default dict }}
-{{- range include "quorate.loginKeys" $ | splitList " " }}
-{{- if not (hasKey $stored .) }}
-{{- fail (printf "the Secret %s needs the key %s: see auth.existingClusterSecret in values.yaml" $.Values.auth.existingClusterSecret .) }}
-{{- end }}
-{{- end }}
-{{- end }}
-{{- end }}
 {{- if and .Values.pool.users (include "quorate.hasPassword" .) }}
 {{- fail "pool.users needs auth.enabled=false" }}
 {{- end }}

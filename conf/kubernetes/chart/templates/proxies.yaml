@@ -12,16 +12,32 @@ apiVersion: v1
 kind: ConfigMap
 {{ include "quorate.metadata" (list . "" "proxy") }}
 data:
-  quorate.toml: |
+  proxy.toml: |
     {{- include "quorate.config" (list . "proxy") | nindent 4 }}
+  quorate.toml: |
+    # Only the pods of release 0.3.0 read this file.
+    {{- include "quorate.config" (list . "old-proxy") | nindent 4 }}
+---
+# A proxy reads these empty files while the cluster's Secret has no such key.
+apiVersion: v1
+kind: ConfigMap
+{{ include "quorate.metadata" (list . "-defaults" "proxy") }}
+data:
+  second-secret: ""
+  {{- range without (include "quorate.credentials" . | fromJsonArray) "observer_secret" }}
+  second-observer.{{ . }}: ""
+  {{- end }}
 ---
 # conf/kubernetes/sidecar.yaml mounts this file.
 apiVersion: v1
 kind: ConfigMap
 {{ include "quorate.metadata" (list . "-sidecar" "sidecar") }}
 data:
-  quorate.toml: |
+  sidecar.toml: |
     {{- include "quorate.config" (list . "sidecar") | nindent 4 }}
+  quorate.toml: |
+    # Only the pods from sidecar.yaml of release 0.3.0 read this file.
+    {{- include "quorate.config" (list . "old-sidecar") | nindent 4 }}
 ---
 # Clients connect here.
 apiVersion: v1
@@ -70,7 +86,7 @@ spec:
       labels:
         {{- merge (fromYaml $selector) .Values.proxies.podLabels | toYaml | nindent 8 }}
       annotations:
-        {{- merge (dict "checksum/config" (regexReplaceAll "\n(second|observer)_secret = .*" (include "quorate.processConfig" (list . "proxy")) "" | sha256sum)) .Values.proxies.podAnnotations | toYaml | nindent 8 }}
+        {{- merge (dict "checksum/config" (regexReplaceAll "\nobserver_secret = .*" (include "quorate.processConfig" (list . "proxy")) "" | sha256sum)) .Values.proxies.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "quorate.podSettings" (list . .Values.proxies) | nindent 6 }}
       {{- include "quorate.spread" (list . $selector) | nindent 6 }}
@@ -102,9 +118,13 @@ spec:
             - {name: cluster-secret, mountPath: /run/secrets/cluster, readOnly: true}
             - {name: data, mountPath: /var/lib/quorate}
       volumes:
-        # All keys are mounted, so a new credential or a second secret restarts no pod.
+        # All keys are mounted, so a new credential or a second secret restarts no pod. The last source of a file wins.
         - name: cluster-secret
-          secret: {secretName: {{ include "quorate.clusterSecret" . }}, defaultMode: 288}
+          projected:
+            defaultMode: 288  # 0440
+            sources:
+              - configMap: {name: {{ $name }}-defaults}
+              - secret: {name: {{ include "quorate.clusterSecret" . }}}
         {{- include "quorate.proxyVolumes" (list . "proxy") | nindent 8 }}
   {{- include "quorate.volumeClaim" .Values.proxies.persistence | nindent 2 }}
 {{- include "quorate.disruptionBudget" (list . "" "proxy" $selector) }}

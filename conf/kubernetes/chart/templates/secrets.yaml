@@ -4,12 +4,11 @@
 {{- $_ := set $secrets "" (list "password") }}
 {{- end }}
 {{- if not .Values.auth.existingClusterSecret }}
-{{- $_ := set $secrets "-cluster" (concat (list "secret" "second-secret" "observer-secret" "mac-key") (include "quorate.loginKeys" . | splitList " ")) }}
-{{- range $name, $credential := .Values.sidecar.credentials }}
-{{- if ne (toString $credential.enabled) "false" }}
-{{- $_ = set $secrets "-cluster" (concat (get $secrets "-cluster") (list (print "observer." $name) (print "second-observer." $name))) }}
+{{- $keys := list "secret" "mac-key" "server-password" "sidecar-user" "sidecar-password" }}
+{{- range include "quorate.credentials" . | fromJsonArray }}
+{{- $keys = append $keys (eq . "observer_secret" | ternary "observer-secret" (print "observer." .)) }}
 {{- end }}
-{{- end }}
+{{- $_ := set $secrets "-cluster" $keys }}
 {{- end }}
 {{- if and (include "quorate.agentSecret" .) (not .Values.auth.existingAgentSecret) }}
 {{- $_ := set $secrets "-agent" (list "token") }}
@@ -24,11 +23,7 @@ kind: Secret
     helm.sh/resource-policy: keep
 data:
   {{- range $keys }}
-  {{- if hasPrefix "second-" . }}
-  {{ . }}: {{ get $stored . | quote }}
-  {{- else }}
   {{- $word := hasSuffix "-user" . | ternary (print "sidecar-" (randAlphaNum 8)) (randAlphaNum 32) }}
   {{ . }}: {{ get $stored . | default (eq . "mac-key" | ternary (randBytes 32) $word | b64enc) | quote }}
-  {{- end }}
   {{- end }}
 {{- end }}
