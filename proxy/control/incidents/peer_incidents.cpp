@@ -115,8 +115,9 @@ bool is_refusal_by_proxy(const Incident& incident) {
 
 bool may_come_from_delays(const Incident& incident) {
   using enum IncidentKind;
+  if (incident.kind == kNoLeader) return !base::tells_of(incident.why, base::ErrorKind::kSetBack);
   return incident.kind == kSilent || incident.kind == kSlow || incident.kind == kCommandsFail ||
-         incident.kind == kOwnerUnreachable || incident.kind == kNoLeader;
+         incident.kind == kOwnerUnreachable;
 }
 
 /// Compares this proxy's refusals with the service of the other proxies.
