@@ -458,6 +458,14 @@ void Voter::renew_keyring(const peer::Keyring& keyring) {
   for (const auto& credential : port_->local().keyring.credentials)
     removed.insert(credential->name);
   for (const auto& credential : keyring.credentials) removed.erase(credential->name);
+  // A pool that a credential has lost must no longer wait for its sessions.
+  const auto names_lost_pool = [&](const cluster::Session& session) {
+    return std::ranges::any_of(keyring.credentials, [&](const auto& credential) {
+      const auto is_own = [&](const auto& keys) { return credential->has_pool(*map_, keys.pool); };
+      return credential->name == cluster::credential_of(session) &&
+             !std::ranges::all_of(session.keys, is_own);
+    });
+  };
   const std::vector<group::ObserverStatus> observers = group_->observers();
   port_->renew_keyring(keyring);
   if (!runs()) return;
@@ -470,7 +478,10 @@ void Voter::renew_keyring(const peer::Keyring& keyring) {
     restrict_observer(observer.connection);
   }
   for (const auto& [id, session] : map_->sessions) {
-    if (!ended.contains(id) && !removed.contains(cluster::credential_of(session))) continue;
+    if (!ended.contains(id) && !removed.contains(cluster::credential_of(session)) &&
+        !names_lost_pool(session)) {
+      continue;
+    }
     group_->request(add_request([](const group::Outcome&) {}),
                     cluster::EndSession{id, cluster::SessionEnd::kExpired},
                     common::monotonic_now());

@@ -26,13 +26,14 @@ bool has_key_id(const std::vector<KeyId>& ids, KeyId id) {
   return std::ranges::count(ids, id) != 0;
 }
 
-/// Returns the names of the first sessions that match, or "".
+/// Returns the names of the first sessions that the pool awaits and that match, or "".
 template <class Matches>
-std::string names_of_sessions(const ClusterMap& map, Matches matches) {
+std::string names_of_sessions(const ClusterMap& map, const Pool& pool, Matches matches) {
   constexpr size_t kNamed = 5;
   std::string names;
   size_t count = 0;
   for (const auto& [id, session] : map.sessions) {
+    if (is_confined(map, session) && keys_of(session, pool.serial) == nullptr) continue;
     if (!matches(session) || ++count > kNamed) continue;
     const std::string name =
         session.name.empty() ? "session " + std::to_string(number(id)) : session.name;
@@ -93,7 +94,7 @@ std::optional<std::string> missing_key_problem(const ClusterMap& map, const Pool
   const bool begins = to.has(Feature::kEncrypt) && !from.has(Feature::kEncrypt);
   for (const KeyId id : to.key_ids) {
     if (has_key_id(from.key_ids, id) && !begins) continue;
-    const std::string names = names_of_sessions(map, [&](const Session& session) {
+    const std::string names = names_of_sessions(map, pool, [&](const Session& session) {
       const PoolKeys* keys = keys_of(session, pool.serial);
       return !session.has_named_keys || (keys != nullptr && !has_key_id(keys->ids, id));
     });
@@ -108,7 +109,7 @@ std::optional<std::string> missing_key_problem(const ClusterMap& map, const Pool
 std::optional<std::string> lowering_problem(const ClusterMap& map, const Pool& pool,
                                             const KeyPolicies& to) {
   const KeyPolicies& from = pool.spec.policies;
-  const std::string names = names_of_sessions(map, [&](const Session& session) {
+  const std::string names = names_of_sessions(map, pool, [&](const Session& session) {
     const PoolKeys* keys = keys_of(session, pool.serial);
     if (keys == nullptr || keys->asked.empty()) return false;
     const KeyPolicies asked{.prefixes = keys->asked, .encrypt_except = keys->asked_except};
@@ -125,13 +126,19 @@ std::optional<std::string> lowering_problem(const ClusterMap& map, const Pool& p
 }
 
 std::string lagging_proxies(const ClusterMap& map, const Pool& pool) {
-  return proxies_before(map, pool.rollout.awaited_epoch());
+  return proxies_before(map, pool, pool.rollout.awaited_epoch());
 }
 
 }  // namespace
 
-std::string proxies_before(const ClusterMap& map, uint64_t epoch) {
-  return names_of_sessions(map, [epoch](const Session& one) { return one.policies_epoch < epoch; });
+bool is_confined(const ClusterMap& map, const Session& session) {
+  const std::string_view credential = credential_of(session);
+  return map.cluster_version >= 4 && !credential.empty() && credential != kSharedCredential;
+}
+
+std::string proxies_before(const ClusterMap& map, const Pool& pool, uint64_t epoch) {
+  return names_of_sessions(map, pool,
+                           [epoch](const Session& one) { return one.policies_epoch < epoch; });
 }
 
 uint64_t awaited_epoch(const Pool& pool) {

@@ -14,8 +14,12 @@ inline constexpr const char* kNoRewriteOfByzantine =
 
 /// Returns true if a proxy must still send NotePolicies for the rollout.
 bool has_lagging_proxies(const ClusterMap& map, const Pool& pool);
-/// Returns the names of the first proxies that have not noted `epoch` by NotePolicies, or "".
-std::string proxies_before(const ClusterMap& map, uint64_t epoch);
+/// Returns true if only the pools in Session::keys wait for the session. That is so for a named
+/// observer credential, whose voter takes all other pools out of its notes.
+bool is_confined(const ClusterMap& map, const Session& session);
+/// Returns the names of the first proxies that the pool awaits and that have not noted `epoch` by
+/// NotePolicies, or "".
+std::string proxies_before(const ClusterMap& map, const Pool& pool, uint64_t epoch);
 /// Returns the epoch that each proxy must note for the pool's rollout or migration, or 0.
 uint64_t awaited_epoch(const Pool& pool);
 /// Returns nullptr unless the session has named the pool among those that it serves.

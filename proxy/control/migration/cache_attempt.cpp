@@ -87,7 +87,7 @@ bool CacheAttempt::waits(const cluster::ClusterMap& map, const cluster::Pool& po
       continue;
     }
     fence_ = pool.migration_fence;
-    const std::string late = cluster::proxies_before(map, fence_);
+    const std::string late = cluster::proxies_before(map, pool, fence_);
     progress_.problem.clear();
     if (late.empty()) continue;
     if (now >= since + kLagBeforeProblem) {

@@ -1,10 +1,12 @@
 """What the holder of an observer credential cannot do, and the rotation of the cluster's secrets.
-docs/operating/secrets.md makes these promises. trust_test.py has those of every restricted observer, and
-the unit tests observer_rights_test.cpp and rotation_test.cpp those that need no process."""
+SECURITY.md and docs/operating/secrets.md make these promises.
+trust_test.py has those of every restricted observer, and the unit tests observer_rights_test.cpp and rotation_test.cpp
+those that need no process."""
 
 import os
 import struct
 
+from codec.policies import NEW as NEW_KEY, OLD as OLD_KEY, encrypting
 from harness import QUORATE, main, run, slow, wait_until
 from harness.certificates import Authority
 from harness.cluster import SECRET
@@ -38,11 +40,15 @@ class CredentialTest(QuorumTest):
         return self.enterContext(Peer(voter.peer, secret, restricted=True, **options))
 
     def hostile_session(self, voter, secret):
-        """Returns a peer whose session "x" asks for a day, and never acknowledges anything."""
+        """Returns a peer whose session "x" asks for a day, names the pool "p", and never acknowledges anything."""
         peer = self.hostile(voter, secret)
         peer.send(FOLLOW, struct.pack("<BH32xq", 1, 2, 60 * 10**9))  # Subscribe
         peer.send(FOLLOW, struct.pack("<BQ", 3, 1) + open_session(7, ttl_ms=DAY_MS))  # Propose
-        self.assertEqual(peer.receive(FOLLOW, b"\4")[9], 1)  # Done
+        outcome, session = struct.unpack_from("<9xB8xI", peer.receive(FOLLOW, b"\4"))
+        self.assertEqual(outcome, 1)  # Done
+        note = struct.pack("<HBIQIII", 3, 48, session, 0, 1, 1, 0)  # NotePolicies
+        peer.send(FOLLOW, struct.pack("<BQB", 3, 2, 1) + counted(note))
+        self.assertEqual(peer.receive(FOLLOW, b"\4")[9], 1)
         return peer
 
     def reload(self, member, **cluster):
@@ -115,15 +121,67 @@ class Stats(CredentialTest):
 
 
 class Expulsion(CredentialTest):
-    def test_a_rollout_names_the_credential_that_holds_it_up_and_goes_on_when_that_is_removed(self):
-        (voter,) = self.voters()
-        shop = self.sidecar("s", [voter], SHOP)
-        session = shop.member_status()["id"]
+    def held_rollout(self, voter):
+        """Gives the pool to the credential "blog". Returns its peer, and the rollout that waits for it."""
+        self.reload(voter, credentials={**credentials(), "blog": {"secret": BLOG, "pools": ["p"]}})
         peer = self.hostile_session(voter, BLOG)
         self.assertEqual(voter.members()["x"]["address"], "credential:blog")
         words = "pool", "rollout", "--prefix", "z:", "--compress", "read", "--yes", "--admin", voter.admin
         rollout = self.spawn([QUORATE, *words], self.path("rollout.log"), env=self.env)
         wait_until(lambda: "blog/x" in rollout.log(), "the rollout to name the credential")
+        return peer, rollout
+
+    def test_it_cannot_hold_up_the_key_rotation_of_another_pool(self):
+        (voter,) = self.voters(pool={"backends": [self.redis().address], **encrypting()})
+        self.hostile_session(voter, BLOG)
+        voter.pools["p"]["encrypt_keys"] = [NEW_KEY, OLD_KEY]
+        self.reload(voter)
+        self.ok(voter.cli("apply", voter.config, "--yes"))
+        self.assertIn("x", voter.members())
+
+    def test_a_rollout_waits_for_a_sidecar_of_its_pool(self):
+        (voter,) = self.voters(pool={"backends": [self.redis().address], **encrypting()})
+        self.sidecar("s", [voter], SHOP, session_expiry="60s")
+        voter.pools["p"]["encrypt_keys"] = [NEW_KEY, OLD_KEY]
+        self.reload(voter)
+
+        def plan():
+            done = voter.cli("apply", voter.config, "--dry-run")
+            return done.stdout + done.stderr
+
+        wait_until(lambda: "shop/s" in plan(), "the plan to name the sidecar that lacks the key")
+
+    def test_a_rollout_goes_on_when_the_credential_loses_the_pool(self):
+        (voter,) = self.voters()
+        _, rollout = self.held_rollout(voter)
+        self.reload(voter, credentials=credentials())
+        self.assertEqual(rollout.process.wait(30), 0, rollout.log())
+
+    def test_its_sessions_end_at_each_voter_also_if_the_leader_reloads_last(self):
+        voters = self.voters("abc")
+        leader = self.leader(voters)
+        for voter in sorted(voters, key=lambda one: one is leader):
+            peer = self.hostile_session(voter, BLOG)
+            self.reload(voter, credentials={"shop": credentials()["shop"]})
+            peer.wait_for_end()
+            wait_until(lambda: sorted(leader.members()) == ["a", "b", "c"], "the end of its session")
+
+    @slow
+    def test_a_session_that_asks_for_a_day_expires_at_a_voter_that_restarts_without_the_credential(self):
+        (voter,) = self.voters()
+        self.hostile_session(voter, BLOG)
+        voter.end()
+        voter.cluster["credentials"] = {"shop": credentials()["shop"]}
+        voter.write_config()
+        voter.start()
+        self.assertRaises(PermissionError, self.hostile, voter, BLOG)
+        wait_until(lambda: list(voter.members()) == ["a"], "the end of its session", 90)
+
+    def test_a_rollout_names_the_credential_that_holds_it_up_and_goes_on_when_that_is_removed(self):
+        (voter,) = self.voters()
+        shop = self.sidecar("s", [voter], SHOP)
+        session = shop.member_status()["id"]
+        peer, rollout = self.held_rollout(voter)
 
         said = self.reload(voter, credentials={"shop": credentials()["shop"]})
         self.assertIn("observer.blog: - credential", said)

@@ -55,8 +55,8 @@ class Forwarding {
   void reply(const relay::ForwardHeader& to, uint64_t reply_to, std::string how);
   void give_back(const relay::Forward& forward, std::string why);
   bool put(uint32_t worker, relay::Forward forward);
-  /// Reserves room for a reply to a worker of this process, or replaces the reply by an error.
   std::optional<std::string> refusal_for_observer(const relay::Forward& forward);
+  /// Reserves room for a reply to a worker of this process, or replaces the reply by an error.
   void admit_reply(relay::Forward& forward);
 
   const Workers& workers_;

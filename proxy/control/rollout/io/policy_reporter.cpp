@@ -59,16 +59,23 @@ void PolicyReporter::on_tick(const Tick& tick) {
   const bool is_new =
       session.has_named_keys
           ? session.keys != keys_ || session.policies_epoch < std::min(awaited, adopted_epoch_)
-          : awaited != 0 ||
+          : awaited != 0 || cluster::is_confined(map, session) ||
                 std::ranges::any_of(keys_, [](const auto& one) { return !one.ids.empty(); }) ||
                 std::ranges::any_of(map.sessions,
                                     [](const auto& entry) { return entry.second.has_named_keys; });
   if (!is_new || is_requesting_) return;
+  // A voter leaves out the pools that the credential lacks, so the session may never have `keys_`.
+  Noted noted{session.id, adopted_epoch_, keys_};
+  if (noted == noted_ && tick.now < repeat_at_) return;
   cluster::Change note = cluster::NotePolicies{session.id, adopted_epoch_, keys_};
   if (cluster::validate(map, note)) return;
   is_requesting_ = true;
-  tick.membership.request(std::move(note),
-                          [this](const group::Outcome&) { is_requesting_ = false; });
+  noted_ = std::move(noted);
+  repeat_at_ = tick.now + kBetweenEqualNotes;
+  tick.membership.request(std::move(note), [this](const group::Outcome& outcome) {
+    is_requesting_ = false;
+    if (!std::holds_alternative<group::Done>(outcome)) repeat_at_ = {};
+  });
 }
 
 void PolicyReporter::ask_workers(uint64_t epoch) {

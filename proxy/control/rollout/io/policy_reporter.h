@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <tuple>
 #include <vector>
 
 #include "proxy/control/io/component.h"
@@ -25,6 +26,9 @@ class PolicyReporter final : public Component {
   void on_tick(const Tick& tick) override;
 
  private:
+  static constexpr base::Duration kBetweenEqualNotes = std::chrono::seconds(5);
+  using Noted = std::tuple<cluster::SessionId, uint64_t, std::vector<cluster::PoolKeys>>;
+
   void note_up_to_date(const member::MemberStatus& status, base::Instant now);
   void ask_workers(uint64_t epoch);
 
@@ -36,6 +40,8 @@ class PolicyReporter final : public Component {
   uint64_t adopted_epoch_ = 0;  // by all workers
   bool is_asking_ = false;
   bool is_requesting_ = false;
+  Noted noted_;  // the last note
+  base::Instant repeat_at_{};
   base::Instant last_tick_ = base::kNever;
   base::Instant trusts_status_from_{};
 };

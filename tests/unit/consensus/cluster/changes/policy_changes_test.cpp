@@ -3,6 +3,7 @@
 
 #include "consensus/cluster/changes/rollout.h"
 #include "consensus/cluster/cluster_codec.h"
+#include "consensus/cluster/observers/observer_credential.h"
 #include "tests/unit/consensus/cluster/migration_maps.h"
 #include "tests/unit/consensus/cluster/quorum_maps.h"
 
@@ -160,6 +161,24 @@ TEST_CASE("a rollout waits twice for each session, and says for which") {
   }
   CHECK(!rollout_waits_for(map, pool_in(map)));
   CHECK(pool_in(map).migration_fence > pool_in(map).rollout.epoch);
+}
+
+TEST_CASE("a pool awaits a named credential's session only if that has named the pool") {
+  for (const ClusterVersion version : {ClusterVersion{3}, ClusterVersion{4}}) {
+    for (const std::string_view credential : {std::string_view("blog"), kSharedCredential}) {
+      ClusterMap map = map_with(encrypting(kWrite));
+      if (version == 4) done(map, RaiseVersion{version});
+      done(map, OpenSession{.nonce = {2, 2}, .address = address_for_credential(credential)});
+      const bool is_awaited = version == 3 || credential == kSharedCredential;
+      const KeyPolicies rotated = encrypting(kWrite, {kOld, kNew});
+      CHECK(validate(map, step(map, rotated)).has_value() == is_awaited);
+      done(map, step(map, rotated, true));
+      adopt(map);
+      CHECK(has_lagging_proxies(map, pool_in(map)) == is_awaited);
+      done(map, NotePolicies{SessionId{2}, 0, {{kPool, {kOld, kNew}}}});
+      CHECK(has_lagging_proxies(map, pool_in(map)));
+    }
+  }
 }
 
 TEST_CASE("a rollout that is stuck can go back, or be completed by force") {
