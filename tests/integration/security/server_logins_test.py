@@ -13,6 +13,7 @@ from harness import QUORATE, SOURCE, main, newer_redis, older_redis, run, slow, 
 from harness.certificates import read
 from harness.counting_load import Counter
 from harness.guides import Guide
+from harness.peer import Peer
 from harness.quorum import MAC_KEY, QuorumTest
 from harness.resp import Error, Resp
 from harness.shards import ShardsTest
@@ -111,7 +112,7 @@ class LoginsTest(ShardsTest, QuorumTest):
             **pool,
         }
 
-    def start(self, mode, *options, users=("default", "sidecar-1"), **pool):
+    def start(self, mode, *options, users=("default", "sidecar-1"), credentials=None, **pool):
         """Starts self.servers, self.voter and self.sidecar."""
         self.is_quorum = mode in ("quorum", "byzantine")
         self.has_shards = mode in ("async", "all")
@@ -120,7 +121,8 @@ class LoginsTest(ShardsTest, QuorumTest):
         for name, user in zip("ao", users):
             self.give(name, user, "first")
         pools = [self.pool_of(name, mode, self.servers, **pool) for name in "ao"]
-        (self.voter,) = self.found("a", pools[0], observer_secret=OBSERVER_SECRET)
+        accepted = {"credentials": credentials} if credentials else {"observer_secret": OBSERVER_SECRET}
+        (self.voter,) = self.found("a", pools[0], **accepted)
         self.await_servers(self.voter)
         self.sidecar = self.join(
             "o", [self.voter], pools[1], role="observer", secret=None, observer_secret=OBSERVER_SECRET
@@ -343,6 +345,46 @@ class StolenLogins(LoginsTest):
             clients.go_on()
         clients.judge()
         self.assert_all_is_well("sidecar-2")
+
+    @slow
+    def test_the_runbook_locks_out_a_compromised_pod_while_the_other_sidecars_go_on(self):
+        shop = {"secret": OBSERVER_SECRET, "pools": ["p"]}
+        self.start("all", credentials={"shop": shop})
+        clients = self.clients(self.sidecar)
+        peer = self.enterContext(Peer(self.voter.peer, OBSERVER_SECRET, restricted=True))
+        intruders = [self.log_in(one, "sidecar-1", "first") for one in self.servers]
+        primary = self.primary_of(self.voter, self.servers)
+        library = "#!lua name=planted\nredis.register_function('f', function() return 1 end)"
+        self.assertEqual(intruders[self.servers.index(primary)].ask("FUNCTION", "LOAD", library), b"planted")
+
+        new = "the next secret of the shop"
+        for member, change in (
+            (self.voter, {"credentials": {"shop": {**shop, "second_secret": new}}}),
+            (self.sidecar, {"observer_secret": new}),
+            (self.voter, {"credentials": {"shop": {**shop, "secret": new}}}),
+        ):
+            self.assertTrue(peer.ask_time())
+            member.cluster.update(change)
+            member.write_config()
+            self.ok(member.proxy.reload())
+            clients.go_on()
+        peer.wait_for_end()
+        self.assertIn("the secret of this connection has been removed", self.voter.proxy.log())
+
+        for server in self.servers:
+            ask(server, "ACL", "SETUSER", "sidecar-2", "on", ">second", *SIDECAR_RULES)
+        self.renew(self.sidecar, "sidecar-2", "second")
+        for server, intruder in zip(self.servers, intruders):
+            wait_until(lambda: len(connections(server, "sidecar-1")) == 1, "only the intruder to remain")
+            ask(server, "ACL", "DELUSER", "sidecar-1")
+            self.assertTrue(intruder.at_end())
+
+        self.assertIn(b"planted", ask(primary, "FUNCTION", "LIST", "WITHCODE")[0])
+        with Resp(self.voter.proxy.address()) as client:
+            self.assertEqual(client.ask("FUNCTION", "DELETE", "planted"), b"OK")
+        self.assertEqual([ask(one, "FUNCTION", "LIST") for one in self.servers], [[], []])
+        clients.judge()
+        self.assertEqual(self.voter.members()["o"]["address"], "credential:shop")
 
 
 class Rotation(LoginsTest):

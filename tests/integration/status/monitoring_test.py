@@ -59,7 +59,8 @@ class Files(Test):
 
     def test_each_alert_links_to_its_page_and_the_links_of_the_pages_lead_somewhere(self):
         self.assertEqual(
-            {os.path.basename(page) for page in PAGES}, {"README.md", *(f"{name}.md" for name in ALERT_RULES)}
+            {os.path.basename(page) for page in PAGES},
+            {"README.md", "CompromisedPod.md", *(f"{name}.md" for name in ALERT_RULES)},
         )
         for name, rule in ALERT_RULES.items():
             self.assertTrue(rule["annotations"]["runbook_url"].endswith(f"/runbook/{name}.md"), name)
