@@ -23,6 +23,8 @@ void attribute_to(const std::string& proxy, Observations& observations) {
 
 }  // namespace
 
+std::string own_name(const std::string& proxy) { return proxy.substr(proxy.find('/') + 1); }
+
 Collection::Collection(uint64_t drill, std::set<std::string> expected, bool is_brief)
     : expected_(std::move(expected)), is_brief_(is_brief), sum_{.drill = drill} {}
 
@@ -37,9 +39,10 @@ void Collection::on_observations(const std::string& proxy, bool is_trusted,
   if (!is_trusted && (untrusted_bytes_ += bytes.size()) > 4 * kBytesInAll) return;
   auto observations = decode_observations(bytes);
   if (!observations || observations->drill != sum_.drill || observations->reporters.size() != 1 ||
-      !observations->reporters.contains(proxy)) {
+      !observations->reporters.contains(own_name(proxy))) {
     return;
   }
+  observations->reporters = {{proxy, observations->reporters.begin()->second}};
   attribute_to(proxy, *observations);
   if (!is_trusted) {
     std::erase_if(observations->events,

@@ -14,6 +14,9 @@
 
 namespace quorate::drill {
 
+/// Returns the name that a proxy knows itself by: "web" for the observer "shop/web".
+std::string own_name(const std::string& proxy);
+
 class Collection {
  public:
   Collection(uint64_t drill, std::set<std::string> expected, bool is_brief);

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "consensus/base/fields.h"
+#include "consensus/cluster/observers/observer_credential.h"
 
 namespace quorate::member {
 
@@ -31,8 +32,8 @@ bool is_for(const DrillMessage& message, const peer::Hello& hello) {
 
 bool has_sound_size(const DrillMessage& message) {
   return message.body.size() <= DrillMessage::kMaxBodyBytes &&
-         std::max({message.to.size(), message.topic.size(), message.from.size()}) <=
-             peer::kMaxNameBytes;
+         std::max(message.to.size(), message.topic.size()) <= peer::kMaxNameBytes &&
+         message.from.size() <= 2 * peer::kMaxNameBytes;  // it may begin with a credential
 }
 
 /// A link whose queue is full closes. It is dialed again.
@@ -119,7 +120,10 @@ bool DrillLinks::on_message(const PeerLink& link, std::string_view bytes,
   if (sender.peer_is_restricted()) sent.message.is_trusted = false;
   // Only a member passes on the messages of others.
   if (sender.peer_is_restricted() || (sender.has_tls() && !is_member(sender.remote()))) {
-    sent.message.from = sender.remote().name;
+    const auto& credential = sender.authenticator().credential();
+    sent.message.from = cluster::qualified_name(credential != nullptr ? credential->name : "",
+                                                sender.remote().name);
+    if (!has_sound_size(sent.message)) return true;
   }
   // A restricted observer must not be able to multiply its bytes, so it reaches only one observer.
   if (std::exchange(sent.pass_on, false) && (sent.message.is_trusted || !sent.message.to.empty())) {

@@ -204,6 +204,15 @@ class Cluster(Reporting, ClusterTest):
             self.assertEqual(found["silent"], [leader.name])
             self.assertEqual(found["total"]["commands"], 11110 - 10 ** (proxies.index(leader) + 1))
 
+    def test_an_observer_cannot_report_in_the_name_of_another_credential(self):
+        pool = {"backends": [self.redis().address]}
+        credentials = {name: {"secret": f"the secret of the {name}", "pools": ["p"]} for name in ("blog", "shop")}
+        (voter,) = self.found("a", pool, credentials=credentials)
+        for one in credentials.values():
+            self.join("web", [voter], pool, role="observer", secret=None, observer_secret=one["secret"])
+        with Drill(voter) as drill:
+            self.assertEqual(self.collect(voter, drill.number, ["a", "blog/web", "shop/web"])["silent"], [])
+
     def test_the_report_has_the_traffic_of_all_proxies_and_every_proxy_keeps_it(self):
         proxies = self.fleet()
         with Drill(proxies[0]) as first:  # waits for the cluster version, and sends no report

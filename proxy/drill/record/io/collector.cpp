@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "consensus/base/text.h"
+#include "consensus/cluster/observers/observer_credential.h"
 #include "proxy/admin/drill_routes.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
@@ -52,7 +53,11 @@ void Collector::update(bool is_running, base::Instant now) {
   if (is_running && expected_.size() < Observations::kMaxReporters &&
       std::exchange(map_index_, map.index) != map.index) {
     for (control::KnownProxy& proxy : control::proxies_of(map)) {
-      if (!proxy.name.empty()) expected_.insert(std::move(proxy.name));
+      if (proxy.role != "observer") expected_.insert(std::move(proxy.name));
+    }
+    for (const auto& [id, session] : map.sessions) {
+      if (session.member == cluster::MemberId{} && !session.name.empty())
+        expected_.insert(cluster::qualified_name(session));
     }
   }
   for (const bool is_brief : {false, true}) {
@@ -92,14 +97,14 @@ void Collector::ask(const std::string& proxy, bool is_brief) {
   const Open& open = *open_[is_brief];
   const CollectQuestion question{open.id, drill_, is_brief, open.collection.bytes_of_each()};
   membership_.send_drill_message(
-      {.to = proxy, .topic = kCollectTopic, .body = common::write_json(question)});
+      {.to = own_name(proxy), .topic = kCollectTopic, .body = common::write_json(question)});
 }
 
 void Collector::on_message(const member::DrillMessage& message) {
   if (message.topic == kCollectTopic) return answer_question(message);
   const size_t blank = message.body.find(' ');
   if (message.topic != member::kObservationsTopic || blank == std::string::npos) return;
-  // A proxy with only observer_secret may take any name.
+  // The holder of the voters' observer_secret may take any name without a credential in it.
   if (!message.is_trusted && topology_.map().find_member(message.from) != nullptr) return;
   const std::string_view body = message.body;
   if (message.is_trusted && expected_.size() < Observations::kMaxReporters) {
