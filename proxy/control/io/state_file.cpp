@@ -28,11 +28,13 @@ void StateFile::on_tick(const Tick&) {
 }
 
 void StateFile::close() {
-  if (has_started_) save();
+  if (!has_started_) return;
+  was_owner_at_close_ = owns_data_dir_();
+  save();
 }
 
 void StateFile::save() {
-  if (!may_differ_ || is_writing_ || !owns_data_dir_()) return;
+  if (!may_differ_ || is_writing_ || !(was_owner_at_close_ || owns_data_dir_())) return;
   may_differ_ = false;
   const std::string bytes = encode_();
   if (bytes == saved_) return;

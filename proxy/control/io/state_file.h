@@ -44,6 +44,7 @@ class StateFile final : public Component {
   bool has_started_ = false;
   bool may_differ_ = false;
   bool is_writing_ = false;
+  bool was_owner_at_close_ = false;  ///< the last change may wait behind a running write
 };
 
 }  // namespace quorate::control
