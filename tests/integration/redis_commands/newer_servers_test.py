@@ -157,12 +157,12 @@ class SameReplies(NewerTest):
             self.assertEqual({name: positions[name] for name in table}, table)
 
     def test_new_commands_for_all_servers_reach_all_backends(self):
-        # Some health checks have 1,600 bytes.
-        servers = [self.redis("--commandlog-request-larger-than", "1800", program=valkey()) for _ in range(3)]
+        # The proxy's own requests have up to 3 kB.
+        servers = [self.redis("--commandlog-request-larger-than", "9000", program=valkey()) for _ in range(3)]
         proxy = self.in_front_of(servers, users=OPERATOR)
         client = self.client(proxy.address())
         for number, (key,) in enumerate(self.keys_by_owner(proxy, servers, 1)):
-            client.ask("SET", key, "v" * 2000)
+            client.ask("SET", key, "v" * 10000)
             sha = client.ask(
                 "EVAL",
                 f"return redis.sha1hex(ARGV[1]) -- {number}",
@@ -171,8 +171,8 @@ class SameReplies(NewerTest):
                 f"return redis.sha1hex(ARGV[1]) -- {number}",
             )
             self.assertTrue(client.ask("SCRIPT", "SHOW", sha).endswith(b"-- %d" % number))
-        self.assertEqual(client.ask("COMMANDLOG", "LEN", "large-request"), 3)
-        self.assertEqual(len(client.ask("COMMANDLOG", "GET", 10, "large-request")), 3)
+        entries = client.ask("COMMANDLOG", "GET", 10, "large-request")
+        self.assertEqual((client.ask("COMMANDLOG", "LEN", "large-request"), len(entries)), (3, 3), entries)
 
     def test_an_emulated_cluster_names_its_shard(self):
         proxy = self.in_front_of([self.redis(program=newer_redis("7.4"))], emulate_cluster=True)
