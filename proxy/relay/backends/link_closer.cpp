@@ -89,7 +89,7 @@ Link* LinkCloser::fallback_for(const Link& link, LinkLoss loss) {
   if (owner == nullptr || link.sync.ran_unknown || link.requests().size() > limits::kReadBytes)
     return nullptr;
   for (uint32_t i = 0; i < link.pendings().size(); ++i) {
-    if (link.pendings()[i].is_write || link.pendings()[i].is_retry) return nullptr;
+    if (link.pendings()[i].is_upload || link.pendings()[i].is_retry) return nullptr;
   }
   Link& main = main_link_of(*owner, backend, link.flavor());
   return main.state() == LinkState::kReady && main.has_room() ? &main : nullptr;

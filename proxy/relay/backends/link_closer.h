@@ -104,7 +104,7 @@ class LinkCloser : LinkCloserDependencies {
   /// Ends the link's requests, or moves them to `again` and `bytes` for a retry.
   void end_requests(link::Link& link, LinkLoss loss, bool may_retry,
                     std::vector<link::Pending>& again, base::ByteChain& bytes);
-  /// Returns the main link that takes the reads of a side link that could not connect, or
+  /// Returns the main link that takes the requests of a side link that could not connect, or
   /// nullptr. So a server at its limit of connections still answers a large read.
   link::Link* fallback_for(const link::Link& link, LinkLoss loss);
   /// Queues the requests from end_requests() on an open link.
