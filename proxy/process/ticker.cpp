@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "backends/link/pool_limits.h"
 #include "proxy/common/clock.h"
 
 namespace quorate::process {
@@ -14,7 +15,6 @@ constexpr base::Duration kTick = std::chrono::milliseconds(100);
 /// A timer may fire 1 ms early, and the work of each second would then wait for the next tick.
 constexpr base::Duration kIdleTick = std::chrono::milliseconds(1002);
 constexpr base::Duration kHurryTime = std::chrono::seconds(2);
-constexpr base::Duration kIdleAfterTraffic = std::chrono::minutes(1);
 constexpr base::Duration kIdleAfterStart = std::chrono::seconds(10);
 
 }  // namespace
@@ -48,7 +48,7 @@ void Ticker::on_link_events(const std::vector<relay::LinkEvent>& events) {
 }
 
 void Ticker::on_traffic() {
-  idle_from_ = std::max(idle_from_, common::monotonic_now() + kIdleAfterTraffic);
+  idle_from_ = std::max(idle_from_, common::monotonic_now() + link::kIdleAfter);
   hurry();
 }
 
