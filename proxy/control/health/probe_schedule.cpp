@@ -104,9 +104,8 @@ ProbeSchedule::Next ProbeSchedule::next() const {
 
 std::optional<Reachability> ProbeSchedule::take_check_of_voters() {
   if (next().probe != base::kNever) return std::nullopt;
-  // BackendTracker measures the length of a silence by its checks.
-  if (recorded_ == kAnswersToHeal && facts_.for_voters != Reachability::kSilent)
-    return std::nullopt;
+  // BackendTracker measures a silence by its checks, and AddressChoice forgets a miss at a lookup.
+  if (recorded_ == kAnswersToHeal && !is_gone_for_voters()) return std::nullopt;
   recorded_ = std::min(recorded_ + 1, kAnswersToHeal);
   return facts_.for_voters;
 }

@@ -35,15 +35,11 @@ void IdleBackends::note_use(Backend& backend) {
 }
 
 const Link* IdleBackends::link_to_keep(Backend& backend) const {
-  if (core_.worker != 0) return nullptr;
-  const bool is_replica = core_.primaries.has_other_primary(backend);
-  const Link* kept = nullptr;
-  backend.for_each_link([&](const Link& link) {
-    if (link.state() != LinkState::kReady) return;
-    const bool is_own_main = link.kind() == LinkKind::kMain && link.user == link::kNoUser;
-    if (link.kind() == LinkKind::kAcks ? is_replica : is_own_main && kept == nullptr) kept = &link;
-  });
-  return kept;
+  if (core_.worker != 0 || !core_.pools[backend.pool()].plan->by_slot) return nullptr;
+  for (const Link* link : backend.links()) {
+    if (link->state() == LinkState::kReady && link->kind() == LinkKind::kMain) return link;
+  }
+  return nullptr;
 }
 
 void IdleBackends::close_links(Backend& backend) {

@@ -5,8 +5,8 @@
 // Subscribers and blocked clients keep it in use by their PINGs (proxy/redis/links/heartbeats.h).
 // A replica is in use while its primary is, because a settlement needs a feed that is subscribed.
 //
-// The first worker keeps one link to an idle backend, and the others keep none. A link with a
-// client's state always stays. Called by Relay.
+// No probe would notice the death of an idle link, so the next request gets a new one. Only a link
+// with a client's state stays, and the link_to_keep(). Called by Relay.
 #pragma once
 
 #include "proxy/relay/core.h"
@@ -21,7 +21,8 @@ class IdleBackends {
 
  private:
   void note_use(link::Backend& backend);
-  /// Returns the link that the next request would miss most, or nullptr.
+  /// Returns nullptr, except in the first worker for a node of a Redis Cluster. No voter checks
+  /// such a node, so only the close of a link tells of its death.
   const link::Link* link_to_keep(link::Backend& backend) const;
   void close_links(link::Backend& backend);
 

@@ -260,7 +260,7 @@ void ReplicaAcks::on_plan() {
       for (const cluster::BackendId replica : plan.awaited) servers_[replica].shard = &shard;
       if (const link::Backend* former = shard.former_primary())
         servers_[former->number()].shard = &shard;
-      if (core_.worker == 0 || !shard.primary().is_idle) shard.open_feeds();
+      if (!shard.primary().is_idle) shard.open_feeds();
       list(shard);
     }
   }

@@ -59,15 +59,21 @@ class Health(ShardsTest):
 
 @slow
 class Costs(PartitionsTest):
+    def cluster_node(self):
+        bus = str(free_port())
+        options = ["--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-announce-ip", HOST]
+        node = self.redis(*options, "--cluster-config-file", self.path(f"nodes-{bus}.conf"))
+        node.bus = bus
+        return node
+
     def redis_cluster(self):
-        options = ["--cluster-enabled", "yes", "--cluster-port", str(free_port()), "--cluster-announce-ip", HOST]
-        node = self.redis(*options, "--cluster-config-file", self.path("nodes.conf"))
+        node = self.cluster_node()
         with Resp(node.address) as client:
             client.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
             wait_until(lambda: b"state:ok" in client.ask("CLUSTER", "INFO"), "the node to serve")
         return node
 
-    def test_an_idle_observer_has_one_connection_to_a_server_and_is_silent(self):
+    def test_an_idle_observer_has_no_connection_that_could_die_unnoticed_and_is_silent(self):
         plain, cache, node = self.redis(), self.memcached(), self.redis_cluster()
         replicas, copies = [self.redis() for _ in range(3)], [self.memcached(), self.memcached()]
         self.other_pools = {
@@ -100,7 +106,8 @@ class Costs(PartitionsTest):
                 client.ask_all([("WATCH", "k"), ("MULTI",), ("SET", "k", "w"), ("EXEC",)])
         checked = [*self.servers, plain, cache, *replicas, *copies]
         self.assertGreater(connections(observer, plain), 1)
-        wait_until(lambda: all(connections(observer, one) <= 1 for one in [*checked, node]), "it to be idle", 90)
+        wait_until(lambda: not any(connections(observer, one) for one in checked), "it to be idle", 90)
+        wait_until(lambda: connections(observer, node) == 1, "one connection to the Redis Cluster")
 
         sent = self.firewall.count("o", [one.address for one in checked], "tcp flags & psh == psh")
         sent_to_node = self.firewall.count("o", [node.address])
@@ -113,6 +120,42 @@ class Costs(PartitionsTest):
         self.assertLess(sent_to_node()[1], 2500)
         self.assertRegex(observer.get("/readyz?verbose")[1], r"pool found: 1 of 1 backends answer")
         use_all_pools()
+
+    def test_an_idle_observer_follows_the_failover_of_a_redis_cluster_without_a_request(self):
+        primary, replica = self.redis_cluster(), self.cluster_node()
+        direct = self.enterContext(Resp(replica.address))
+        direct.ask("CLUSTER", "MEET", *primary.address.rsplit(":", 1), primary.bus)
+        with Resp(primary.address) as client:
+            name = client.ask("CLUSTER", "MYID")
+        wait_until(lambda: direct.ask("CLUSTER", "REPLICATE", name) == b"OK", "the nodes to meet")
+        wait_until(lambda: b"master_link_status:up" in direct.ask("INFO", "replication"), "the copy", 30)
+        pool = {"discovery": "cluster", "backends": [primary.address, replica.address]}
+        observer = self.join("o", self.found("a", pool), pool, role="observer")
+        observer.proxy.wait_until_ready()
+        wait_until(lambda: "; probed" in observer.get("/readyz?verbose")[1], "it to be idle", 90)
+        primary.kill()
+        time.sleep(8)  # a failover takes its time, and the rounds that the close has caused are over
+        self.assertEqual(direct.ask("CLUSTER", "FAILOVER", "TAKEOVER"), b"OK")
+        self.assertEqual(direct.ask("CLUSTER", "FORGET", name), b"OK")
+        wait_until(lambda: primary.address not in backends(observer), "the new primary", 30)
+        with Resp(observer.proxy.address()) as client:
+            self.assertEqual(client.ask("SET", "k", "v"), b"OK")
+
+    def test_an_observer_tests_its_connections_when_a_host_is_back_that_has_closed_nothing(self):
+        server = self.server("s1")
+        pool = {"backends": [server.address]}
+        self.members = self.found("a", pool)
+        observer = self.join("o", self.members, pool, role="observer")
+        wait_until_it_trusts_the_voters(observer)
+        self.assertEqual(connections(observer, server), 1)
+        forgotten = self.firewall.open_connections()
+        self.cut((self.members[0], server), (observer, server))
+        wait_until(lambda: backends(observer)[server.address]["state"] == "failing", "the failure", 30)
+        self.firewall.dropped.clear()
+        self.cut((observer, server), only=forgotten)
+        wait_until(lambda: connections(observer, server) == 0, "the dead connection to be closed", 30)
+        wait_until_it_trusts_the_voters(observer)
+        self.assertTrue(serves(observer, 5))
 
     def count_dials_at_failover(self, has_traffic, workers=1):
         primary, replica = self.start_all()

@@ -283,6 +283,24 @@ class MovedNames(ShardsTest):
         self.wait_for([strict], self.new)
 
     @slow
+    def test_an_idle_observer_does_not_dial_the_address_of_a_server_that_has_died_and_left_dns(self):
+        old = self.redis_at(self.old)
+        (voter,) = self.found("a", self.pool)
+        self.wait_for_agreement(voter, 1)
+        observer = self.join("b", [voter], self.pool, role="observer").proxy
+        self.wait_for([observer], self.old)
+        wait_until(lambda: observer.metric("quorate_backend_connections", backend=self.backend) == 0, "its rest", 90)
+        time.sleep(3)  # the control thread hears of the last request a little later
+        old.kill()
+        self.answer([self.new], "ab")
+        self.wait_for_incident(voter.proxy, "DNS does not list the address in use")
+        self.redis_at(self.old)
+        self.wait_for_incident(observer, f"has left {self.old}, but no other address answers")
+        self.assertEqual(self.places(observer), {None})
+        self.redis_at(self.new)
+        self.wait_for([observer], self.new)
+
+    @slow
     def test_with_split_dns_a_proxy_uses_its_own_address_of_the_same_server(self):
         self.redis_at(self.old, "--requirepass", "sesame", "--bind", self.old, self.new)
         pool = {**self.pool, "backends": [{"address": self.backend, "password": "sesame"}]}

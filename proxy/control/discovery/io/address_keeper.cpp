@@ -2,12 +2,14 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 #include <variant>
 
 #include "backends/io/fault_injector.h"
 #include "backends/io/resolved_addresses.h"
+#include "backends/link/pool_limits.h"
 #include "backends/memcached/handshake.h"
 #include "backends/redis/handshake.h"
 #include "backends/redis/identity.h"
@@ -80,7 +82,7 @@ void AddressKeeper::on_tick(const Tick& tick) {
     if (!problem) continue;
     for (const std::string& pool : name.use.pools) problems_[pool] = address + " " + *problem;
   }
-  look_up_names(tick.now);
+  look_up_names(tick);
   if (tick.now >= next_vote_) vote(tick.membership, tick.now);
 }
 
@@ -91,10 +93,15 @@ void AddressKeeper::close() {
 
 // ---- Lookups and checks.
 
-void AddressKeeper::look_up_names(base::Instant now) {
+void AddressKeeper::look_up_names(const Tick& tick) {
+  const base::Instant now = tick.now;
   std::multimap<base::Instant, std::string> due;
   for (const auto& [address, name] : names_) {
-    const base::Instant time = name.choice.next_lookup(name.use.interval, names_.size());
+    // The map tells when the agreed address moves.
+    const bool rests =
+        tick.is_idle && !name.use.agreed.ip.empty() && name.use.agreed.ip == name.choice.address();
+    const base::Instant time = name.choice.next_lookup(
+        std::max(name.use.interval, rests ? link::kIdleAfter : base::Duration{}), names_.size());
     if (time <= now) due.emplace(time, address);
   }
   for (const auto& entry : due) {

@@ -63,7 +63,7 @@ class AddressKeeper final : public Component, AddressKeeperDependencies {
   };
 
   Name* find(const std::string& address);
-  void look_up_names(base::Instant now);
+  void look_up_names(const Tick& tick);
   void on_lookup(const std::string& address, const Lookup& lookup);
   void check(const std::string& address, Name& name, const std::string& ip);
   static void note_first_connection(Name& name);

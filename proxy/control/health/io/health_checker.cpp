@@ -129,6 +129,7 @@ void HealthChecker::update_schedules(base::Instant now) {
     if (own == nullptr) continue;
     const bool is_idle = idle_pools_.is_idle(pool.id, now);
     if (pool.by_slot) discoverer_.set_idle(pool.name, is_idle);
+    const bool has_failed = schedule.facts().for_voters == Reachability::kFails;
     schedule.set_facts(
         {.for_voters = pool.follows_servers
                            ? Reachability::kUnknown
@@ -141,7 +142,16 @@ void HealthChecker::update_schedules(base::Instant now) {
         now);
     set_timer(id, schedule);
     if (is_silenced()) continue;
-    if (const auto reach = schedule.take_check_of_voters()) record_check_of_voters(id, *reach);
+    // A host that has restarted has closed nothing, and no connection of a probe shows that here.
+    if (has_failed && schedule.facts().for_voters != Reachability::kFails)
+      notify_workers(id, relay::BackendNews::kConnectionClosed);
+    const auto reach = schedule.take_check_of_voters();
+    if (!reach) continue;
+    record_check_of_voters(id, *reach);
+    if (*reach == Reachability::kSilent) continue;
+    address_keeper_.on_probe(*backend, *reach == Reachability::kAnswers
+                                           ? AddressChoice::Probe::kAnswered
+                                           : AddressChoice::Probe::kMissed);
   }
 }
 
@@ -171,6 +181,12 @@ void HealthChecker::schedule_after(const ProbeResult& result) {
                                 !backend->run_id.starts_with(result.run_id);
   found->second.on_result(result.end(), is_other_process, common::monotonic_now());
   set_timer(result.backend, found->second);
+  // A dead node of a Redis Cluster redirects nobody, so its failover must not wait for a request.
+  if (!result.answered && pool.by_slot && found->second.facts().is_idle &&
+      std::ranges::count(pool.nodes, result.backend) != 0 &&
+      std::ranges::count(pool.without_slots, result.backend) == 0) {
+    discoverer_.hint(pool.name);
+  }
   const base::ErrorKind kind = result.failure.kind;
   const bool is_down = kind == base::ErrorKind::kNothingListens ||
                        (kind == base::ErrorKind::kNoAnswer && !result.undecided);

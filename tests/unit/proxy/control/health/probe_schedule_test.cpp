@@ -48,7 +48,8 @@ TEST_CASE("an observer records the voters' checks, and has no connection for pro
   sidecar.facts.is_idle = true;
   sidecar.facts.for_voters = Reachability::kFails;
   CHECK(sidecar.probes_in(1h) == 0);
-  CHECK(sidecar.schedule.take_check_of_voters() == Reachability::kFails);
+  for (int tick = 0; tick < 5; ++tick)
+    CHECK(sidecar.schedule.take_check_of_voters() == Reachability::kFails);
 }
 
 TEST_CASE("an observer that alone cannot reach a server probes until it heals, also while idle") {
