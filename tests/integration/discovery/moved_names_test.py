@@ -287,10 +287,14 @@ class MovedNames(ShardsTest):
         old = self.redis_at(self.old)
         (voter,) = self.found("a", self.pool)
         self.wait_for_agreement(voter, 1)
+        self.env["FAKE_DNS_LOG"] = self.path("lookups")
         observer = self.join("b", [voter], self.pool, role="observer").proxy
         self.wait_for([observer], self.old)
         wait_until(lambda: observer.metric("quorate_backend_connections", backend=self.backend) == 0, "its rest", 90)
         time.sleep(3)  # the control thread hears of the last request a little later
+        lookups = self.write("lookups", "")
+        time.sleep(5)
+        self.assertLessEqual(os.path.getsize(lookups), len(NAME + "\n"))
         old.kill()
         self.answer([self.new], "ab")
         self.wait_for_incident(voter.proxy, "DNS does not list the address in use")
