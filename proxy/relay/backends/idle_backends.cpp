@@ -25,8 +25,13 @@ void IdleBackends::note_use(Backend& backend) {
   if (backend.removed()) return;
   bool is_used = backend.used_at == base::Instant{} || backend.has_requests_in_doubt ||
                  backend.counters.waiting_replies != 0;
+  // The tests of a quorum pool's tracking link outlast its last waiter, so they do not count.
+  const PoolRuntime& pool = core_.pools[backend.pool()];
+  const bool ignores_tracking = pool.plan->is_quorum() && pool.counters.blocked == 0 &&
+                                core_.facts.pool_tracking[backend.pool()] == 0;
   backend.for_each_link([&](const Link& link) {
     if (link.state() < LinkState::kReady) return;
+    if (ignores_tracking && link.kind() == LinkKind::kTracking) return;
     backend.used_at = std::max(backend.used_at, link.times.last_received);
     is_used = is_used || !link.pendings().empty() || !link.wants_reading ||
               link.times.pinged > link.times.last_received;
