@@ -1,4 +1,6 @@
 // The cross-checks of [cluster]: election times, role, initial members, peer port and secrets.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <set>
 #include <string>
@@ -243,7 +245,7 @@ void check_credentials(const Settings& settings, const Locations& locations, Fin
     const std::string path = "observer." + credential.name;
     const TableFindings table(path, locations, findings);
     const auto refuse = [&](const std::string& why) {
-      findings.error(locations.of(path, path), "[" + path + "] " + why);
+      findings.error(locations.of(path, path), fmt::format("[{}] {}", path, why));
     };
     if (is_known && (!own.may_vote() || own.secret.empty())) {
       return refuse(
