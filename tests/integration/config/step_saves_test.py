@@ -23,6 +23,10 @@ class StepSaves(ApplyTest, MovesTest):
         for server in servers:
             wait_until(lambda server=server: ask(server, "DBSIZE") >= len(KEYS), "every copy")
             self.assertEqual(ask(server, "SAVE"), b"OK")
+        wait_until(
+            lambda: "not known" not in member.proxy.status()["pools"][0]["power_failure"],
+            "the map to know of the files",
+        )
         return member
 
     def power_fails(self, member, servers):
