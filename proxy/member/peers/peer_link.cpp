@@ -72,6 +72,11 @@ bool PeerLink::send_in_turn(peer::FrameKind kind, std::string_view bytes,
   return connection_->send_in_turn(kind, bytes, std::move(more), common::monotonic_now());
 }
 
+void PeerLink::on_keyring_changed(base::Instant now) {
+  want_flush();
+  connection_->on_keyring_changed(now);
+}
+
 void PeerLink::want_flush() {
   if (!std::exchange(wants_flush_, true)) to_flush_.push_back(id_);
 }

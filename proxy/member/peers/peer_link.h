@@ -68,6 +68,8 @@ class PeerLink {
   peer::SendResult send(peer::FrameKind kind, std::string_view bytes);
   /// Queues a forward or its reply; see peer::Connection::send_in_turn().
   bool send_in_turn(peer::FrameKind kind, std::string_view bytes, std::vector<std::string> more);
+  /// Queues this side's new offer, or ends the connection if its secret is gone.
+  void on_keyring_changed(base::Instant now);
   /// Returns false if the connection has failed. Must be called for each id in `to_flush`.
   bool flush();
   /// Writes a limited number of queued bytes directly, then gives one part of the rest to libuv.

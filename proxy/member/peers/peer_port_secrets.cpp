@@ -62,8 +62,7 @@ void PeerPort::follow_voter_keys(PeerLink& link) {
 void PeerPort::review_keyring() {
   drill_links_.identity();  // the drill links have a copy of `local_`
   const base::Instant now = common::monotonic_now();
-  for (const uint64_t id : links_.established())
-    links_.find(id)->connection()->on_keyring_changed(now);
+  for (const uint64_t id : links_.established()) links_.find(id)->on_keyring_changed(now);
   flush();
   finish_event();
 }

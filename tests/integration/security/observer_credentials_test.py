@@ -249,7 +249,8 @@ class Rotation(CredentialTest):
         step([pinned], voter_key=self.voter_key(voters[0]))
         self.settle(record)
         self.assertEqual(record.count("acknowledged"), record.count())
-        self.assertEqual([refused(one, "secret") + refused(one, "frame") for one in everyone], [0] * 5)
+        refusals = [one.proxy.events("peer refused") for one in everyone]
+        self.assertEqual([refused(one, "secret") + refused(one, "frame") for one in everyone], [0] * 5, refusals)
 
         # New connections work with the new secrets, too.
         for voter in voters:
