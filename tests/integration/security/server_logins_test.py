@@ -173,7 +173,7 @@ class SidecarsTest(LoginsTest):
         self.ok(run(QUORATE, "check", "--online", self.sidecar.config))
         self.ok(self.sidecar.cli("debug", "zip", self.path("debug.zip")))
         self.assertEqual(self.sidecar.get(f"/api/v1/server?pool=p&backend={self.servers[0].address}")[0], 200)
-        self.assert_all_is_well("sidecar-1")
+        self.assert_all_is_well("sidecar-1", but=["near_cache_off"])  # this client has CLIENT TRACKING on
 
     def change_the_servers(self):
         """A switchover, a migration and a failover. The clients of the sidecar get no error."""

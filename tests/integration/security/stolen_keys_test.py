@@ -17,7 +17,7 @@ def forge(server, key, mac_key):
     """Gives a key the value "forged" at the server, with a MAC as in quorum/byzantine/state_mac.h."""
     with Resp(server.address) as direct:
         version = wait_until(lambda: direct.ask("GET", META + key), "the key's meta").split(b"|")[0]
-        cluster, pool = direct.ask("GET", "~q:view").split()[3:5]
+        cluster, pool = wait_until(lambda: direct.ask("GET", "~q:view"), "the mark").split()[3:5]
         numbers = int(cluster[:16], 16), int(cluster[16:], 16), int(pool), *map(int, version[1:].split(b":"))
         state = struct.pack("<QQIQIQcQI", *numbers, b"s", 0, len(key)) + key + b"forged"
         mac = hmac.digest(base64.b64decode(mac_key), state, "sha256")[:16].hex().encode()
