@@ -62,12 +62,13 @@ class LateCommands(FaultsTest):
         self.detour.hold()
         ask(self.server, "CONFIG", "SET", "replica-read-only", "no")
         wait_until(lambda: self.detour.held, "the leader to repair the setting")
+        # Later, this could fall between a poll and a command of the leader's next connection.
+        ask(self.server, "CONFIG", "SET", "maxmemory", 200000000)
 
     def wait_for_another_repair(self):
         wait_until(lambda: setting(self.server, "replica-read-only") == "yes", "a repair on a new connection", 30)
 
     def assert_the_held_command_does_nothing(self):
-        ask(self.server, "CONFIG", "SET", "maxmemory", 200000000)
         self.detour.deliver()
         self.assertEqual(setting(self.server, "maxmemory"), "200000000")
 
