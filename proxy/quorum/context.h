@@ -30,7 +30,8 @@ struct Options {
   /// a sweep's notes.
   size_t cache_bytes = SIZE_MAX;
   size_t expiry_bytes = SIZE_MAX;  ///< the bound of the expiry index
-  /// The approximate bound of the values that reads keep until a quorum has confirmed them.
+  /// The approximate bound of the values that reads keep until a quorum has confirmed them, and
+  /// that of the states which a sweep has fetched.
   size_t value_bytes = SIZE_MAX;
   std::optional<codec::Key> mac_key{};  ///< set if, and only if, the pool is byzantine
 

@@ -134,6 +134,8 @@ inline constexpr uint32_t kLargestListFactor = 8;
 inline constexpr size_t kListBytes = size_t{512} * 1024;
 /// The most keys that a sweep checks one by one at a time.
 inline constexpr uint32_t kSweepKeys = 64;
+/// A fetched state is held about so many times on its way to a lagging replica.
+inline constexpr size_t kCopiesOfState = 4;
 /// The bound of the hashes of the keys that a pass has found, at 16 bytes each. Further keys are
 /// checked once for each replica that lists them.
 inline constexpr size_t kFoundKeyBytes = size_t{128} << 20;

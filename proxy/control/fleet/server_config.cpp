@@ -16,6 +16,7 @@
 #include "backends/redis/shard_poll.h"
 #include "backends/wire/command_traits.h"
 #include "backends/wire/own_spelling.h"
+#include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_tree.h"
 
 namespace quorate::control {
@@ -195,11 +196,14 @@ void RedisConfigReader::take_settings(std::span<const std::string> replies) {
 
 void RedisConfigReader::take_commands(std::string_view reply) {
   const std::vector<std::string_view> names = forwarded_commands();
-  const wire::RespTree found = wire::tree_of(reply);
-  if (found.elements.size() != names.size()) return;
+  // A tree of this reply would take a megabyte, which the heap of each asking thread would keep.
+  wire::RespCursor found(reply);
+  wire::RespElement element;
+  if (!found.read(element) || !element.is_array() || element.count != std::ssize(names)) return;
   std::vector<std::string_view> missing;
-  for (size_t i = 0; i < names.size(); ++i) {
-    if (found.elements[i].elements.empty()) missing.push_back(names[i]);
+  for (const std::string_view name : names) {
+    if (!wire::RespCursor(found.skip()).read(element)) return;
+    if (!element.is_array() || element.count == 0) missing.push_back(name);
   }
   // These names are quorate's own, so the list has a bound, and is not cut.
   config_.values["disabled commands"] =

@@ -1,5 +1,6 @@
 // CheckQueue: the keys that a sweep must check one by one (key_checker.h). Starts an operation for
-// each of them, at the sweep's rate.
+// each of them, at the sweep's rate. A check may fetch a state, so few run at a time while the
+// states are large.
 #pragma once
 
 #include <cstdint>
@@ -33,6 +34,8 @@ class CheckQueue {
   void on_operation_finished(const Operation& operation);
 
  private:
+  bool has_room() const;
+
   const Context& context_;
   Operations& operations_;
   SweepSchedule& schedule_;
@@ -41,6 +44,8 @@ class CheckQueue {
   std::deque<std::string> waiting_;
   std::deque<std::string> postponed_;  // keys whose state may be large
   uint32_t under_way_ = 0;
+  uint32_t pass_ = 0;
+  size_t expected_state_ = 0;    // bytes; follows the largest of this pass' last states
   redis::QuorumCommand exists_;  // a reused buffer
 };
 

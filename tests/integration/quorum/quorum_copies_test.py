@@ -70,6 +70,14 @@ class Copies(QuorumTest):
             self.assertEqual(Resp(server.address).ask("KEYS", "~q:s:*"), [])
         self.assertLess(member.proxy.peak(), 48 * MiB * (10 if harness.SANITIZED else 1))
 
+    def test_the_checks_of_plans_leave_no_memory_behind(self):
+        (member,), servers = self.quorum(backends=8, proxies="a")
+        added, before = self.redis(), member.proxy.resident("RssAnon")
+        self.ok(member.cli("backend", "replace", servers[0].address, added.address, "--dry-run"))
+        # Each server is checked on a thread, whose heap stays.
+        most = 4 * MiB * (100 if harness.SANITIZED else 1)
+        wait_until(lambda: member.proxy.resident("RssAnon") < before + most, "the memory to return")
+
     def test_a_resync_whose_sources_fail_is_not_told_as_a_wait(self):
         (member,), servers = self.quorum(proxies="a")
         self.assertEqual(Resp(member.proxy.address()).ask("SETBIT", "bits", 8 * MiB, 1), 0)

@@ -21,7 +21,7 @@ cluster::BackendSerial serial_of(uint32_t backend) { return cluster::BackendSeri
 }  // namespace
 
 Scene::Scene(uint32_t proxies, uint32_t backends, uint32_t replicas, uint64_t part_size,
-             size_t cache_bytes)
+             size_t cache_bytes, size_t value_bytes)
     : backends_(backends), proxies_(proxies), links_(size_t{proxies} * backends) {
   map_.cluster = kCluster;
   cluster::Pool pool;
@@ -69,6 +69,7 @@ Scene::Scene(uint32_t proxies, uint32_t backends, uint32_t replicas, uint64_t pa
     options.sweep_pause = 1s;
     options.part_size = part_size;
     options.cache_bytes = options.expiry_bytes = cache_bytes;
+    options.value_bytes = value_bytes;
     if (is_byzantine) options.mac_key = codec::Key{.bytes = {1, 2, 3}};
     proxy.coordinator = std::make_unique<quorum::Coordinator>(options);
     cluster::Session session;

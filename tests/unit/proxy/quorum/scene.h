@@ -37,11 +37,12 @@ enum class Fate : uint8_t {
 class Scene {
  public:
   /// The first `replicas` backends hold the slot. All proxies know that proxy 0 owns it.
-  /// `part_size` and `cache_bytes` go into each proxy's quorum::Options. Every collection has
+  /// `part_size` and the later arguments go into each proxy's quorum::Options. Every collection has
   /// the size kMemoryOfValue. A pool with four replicas is byzantine.
   explicit Scene(uint32_t proxies = 2, uint32_t backends = 3, uint32_t replicas = 3,
                  uint64_t part_size = quorum::limits::kPartSize,
-                 size_t cache_bytes = quorum::Options{}.cache_bytes);
+                 size_t cache_bytes = quorum::Options{}.cache_bytes,
+                 size_t value_bytes = quorum::Options{}.value_bytes);
 
   // ---- Clients.
 

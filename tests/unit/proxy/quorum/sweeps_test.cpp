@@ -1,6 +1,8 @@
 // The conditions under which a sweep raises GC watermarks, drops tombstones and ends moves.
 #include <doctest/doctest.h>
 
+#include <set>
+
 #include "tests/unit/proxy/quorum/scene.h"
 
 namespace quorate::test {
@@ -242,6 +244,33 @@ TEST_CASE("quorum: a resync copies chosen states in bulk, under their own versio
   CHECK(scene.counters(0).keys_checked == 300);
   CHECK(scene.counters(0).reconciliations == 0);
   CHECK(scene.counters(0).owner_reads == reads);
+}
+
+TEST_CASE("quorum: a sweep holds only as many states at a time as its memory allows") {
+  constexpr size_t kValue = 400'000;  // too large for a batch, and too small for parts
+  constexpr size_t kRoom = 8 * kValue;
+  constexpr size_t kKeys = 30;
+  Scene scene(1, 4, 3, quorum::limits::kPartSize, SIZE_MAX, kRoom);
+  for (size_t i = 0; i < kKeys; ++i) {
+    REQUIRE(scene.call(0, {"set", "{k}" + std::to_string(i), std::string(kValue, 'x')}) ==
+            "ok +OK");
+  }
+  std::set<std::string> fetched;
+  size_t most_held = 0;
+  for (uint32_t source = 0; source < 3; ++source) {
+    scene.lie(source, [&](const acceptor::Request& request, AcceptorModel& model) {
+      if (std::holds_alternative<acceptor::DumpAt>(request.what))
+        fetched.emplace(request.target.key);
+      most_held = std::max(most_held, fetched.size() - scene.backend(3).metas().size());
+      return model.handle(request);
+    });
+  }
+  scene.begin_move({0, 1, 3});
+  scene.tell(0);
+  scene.pass(300ms);
+  CHECK(scene.slot_requests(SlotRequest::kEndMove) > 0);
+  CHECK(fetched.size() == kKeys);
+  CHECK(most_held * kValue <= kRoom);
 }
 
 TEST_CASE("quorum: a state that only a minority has gets a new version from a sweep") {
