@@ -176,7 +176,7 @@ void Feed::pump_all(const cluster::ClusterMap& map, Instant now) {
   next_pass_ = base::kNever;
   std::vector<ConnectionId> silent;
   for (auto& [id, observer] : observers_) {
-    const Instant deadline = observer.heard + timeout_for(observer.interval);
+    const Instant deadline = observer.heard + timeout_for(observer.interval) * multiplier_;
     if (now > deadline) {
       silent.push_back(id);
       continue;

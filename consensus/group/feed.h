@@ -60,6 +60,8 @@ class Feed {
   void part(Goodbye::Reason reason);
   /// Extends the observers' timeouts by `gap`, a time during which this process was stalled.
   void extend_timeouts(Duration gap);
+  /// Multiplies the observers' timeouts while this voter is slow itself (local_health.h).
+  void set_multiplier(uint32_t multiplier) { multiplier_ = multiplier; }
 
   /// The term and the leader, as this voter knows them.
   struct Leadership {
@@ -126,6 +128,7 @@ class Feed {
   Index last() const { return base_ + log_.size(); }
 
   Options options_;
+  uint32_t multiplier_ = 1;
   std::map<ConnectionId, Observer> observers_;
   Index base_ = 0;    ///< the index before the first kept entry
   Index urgent_ = 0;  ///< the last urgent entry

@@ -1,6 +1,7 @@
 // LocalHealth: how slow this process is itself (Dadgar et al., "Lifeguard", section IV-A). A slow
 // process misses answers that came in time, so it must accuse others less readily. The paper counts
-// missed answers; this class counts late timers. One long pause changes nothing. The class is pure.
+// missed answers; a voter counts late timers, and an observer both. One long pause changes nothing.
+// The class is pure.
 #pragma once
 
 #include <algorithm>
@@ -15,7 +16,10 @@ class LocalHealth {
  public:
   /// Records that a timer has fired `delay` after its time.
   void on_delay(base::Duration delay, base::Instant now) {
-    if (delay < kLate) return;
+    if (delay >= kLate) on_timeout(now);
+  }
+  /// Records a missed answer. It counts like a late timer.
+  void on_timeout(base::Instant now) {
     forgotten_at_ = std::min(std::max(forgotten_at_, now) + kMemory, now + kMaxScore * kMemory);
     if (multiplier(now) == kMaxScore - 1) overloaded_until_ = now + (kMaxScore - 3) * kMemory;
   }

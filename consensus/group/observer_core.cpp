@@ -31,6 +31,7 @@ ObserverCore::ObserverCore(ProcessInfo process, const Options& options,
 
 void ObserverCore::on_time(Instant now) {
   ASSERT(now >= now_);
+  local_health_.on_delay(now - next_deadline(), now);
   now_ = now;
   if (link_ == Link::kNone && now >= next_try_) connect();
   if (link_ != Link::kNone && now > deadline_of_link()) check_link();

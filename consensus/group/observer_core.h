@@ -5,6 +5,9 @@
 // tries the next voter, and keeps its current map meanwhile. Requests are forwarded to the voter.
 // Each Keepalive is confirmed at once, so no timer fires while the voter is well.
 //
+// Each move costs a voter a handshake, so thousands of moves would prolong an overload. An observer
+// therefore waits longer if it runs late itself, or has just left several voters in vain.
+//
 // The class does no I/O, reads no clock, runs no health checks, and is not thread-safe.
 // subscription.cpp handles the connection and the map; observer_core.cpp handles time, requests and
 // output.
@@ -19,6 +22,7 @@
 
 #include "consensus/base/random.h"
 #include "consensus/group/connectivity.h"
+#include "consensus/group/local_health.h"
 #include "consensus/group/messages.h"
 #include "consensus/group/options.h"
 #include "consensus/group/output.h"
@@ -93,6 +97,7 @@ class ObserverCore {
   Duration wanted_interval() const;
   void adjust_interval();
   Duration timeout() const { return interval_ * options_.max_missed_keepalives; }
+  size_t failed_rounds() const;
   Instant deadline_of_link() const;
   void check_link();
   void handle(Piece message);
@@ -134,6 +139,8 @@ class ObserverCore {
   const bool goes_backwards_ = random_.below(2) == 0;  ///< through the list of voters
   bool is_idle_ = false;
   Duration interval_{};
+  LocalHealth local_health_;
+  Duration leaderless_timeout_{};     ///< on this connection
   bool has_excused_silence_ = false;  ///< since the last message
   bool heard_anything_ = false;       ///< on this connection
   size_t tries_ = 0;                  ///< attempts since a voter last replied

@@ -36,7 +36,8 @@ struct Options {
   /// The first pause after all voters have been tried. Doubles up to reconnect_backoff_max.
   base::Duration reconnect_backoff = std::chrono::milliseconds(20);
   base::Duration reconnect_backoff_max = std::chrono::seconds(1);
-  /// An observer switches to another voter if its voter has known no leader for this long.
+  /// An observer switches to another voter if its voter has known no leader for this long. Once
+  /// it has tried all voters, it waits up to three times as long.
   base::Duration leaderless_timeout = std::chrono::seconds(2);
   /// The leader raises the cluster version when all proxies have known a newer one for this long.
   /// The value exceeds the time that an observer needs to find another voter.

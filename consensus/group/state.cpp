@@ -80,6 +80,7 @@ void Group::advance(Instant now) {
   const uint32_t multiplier = local_health_.multiplier(now);
   detector_.set_multiplier(multiplier);
   ejection_vote_.set_multiplier(multiplier);
+  feed_.set_multiplier(multiplier);
   link_states_.set_multiplier(multiplier);
   raft_.set_multiplier(multiplier);
 }

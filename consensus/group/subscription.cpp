@@ -46,23 +46,38 @@ void ObserverCore::adjust_interval() {
   confirm();
 }
 
+/// Returns how often all voters have been tried since one last brought the map up to date.
+size_t ObserverCore::failed_rounds() const {
+  return tries_ / std::max<size_t>(known_voters().size(), 1);
+}
+
 Instant ObserverCore::deadline_of_link() const {
-  if (link_ == Link::kOpen)
-    return heard_ + timeout() + (has_excused_silence_ ? interval_ : Duration(0));
+  // Below cluster version 4, a longer wait would cost the session.
+  const Duration multiplied =
+      timeout() * (map_.cluster_version >= 4 ? local_health_.multiplier(now_) : 1);
+  if (link_ == Link::kOpen) {
+    constexpr int kLongestSilence = 16;  // in short intervals; the voter gives up after 20
+    const Duration longest = std::max(timeout(), options_.keepalive_interval * kLongestSilence);
+    return heard_ + std::min(multiplied, longest) +
+           (has_excused_silence_ ? interval_ : Duration(0));
+  }
   // The other voters are slow while all observers of a failed one come to them.
   constexpr int kLongestConnect = 20;  // in short intervals
   const auto tries = static_cast<int>(std::clamp<size_t>(tries_, 1, kLongestConnect));
-  return heard_ + std::min(timeout() * tries, options_.keepalive_interval * kLongestConnect);
+  return heard_ + std::min(multiplied * tries, options_.keepalive_interval * kLongestConnect);
 }
 
 /// Called when the deadline has passed.
 void ObserverCore::check_link() {
-  if (link_ == Link::kConnecting) return leave("connect timed out");
   // A process that was stalled has not read its socket yet.
-  const bool was_stalled = now_ > next_confirm_ + interval_;
-  if (!was_stalled || has_excused_silence_) return leave("the voter stopped responding");
-  has_excused_silence_ = true;
-  heard_ = now_ - timeout();
+  const bool was_stalled = link_ == Link::kOpen && now_ > next_confirm_ + interval_;
+  if (was_stalled && !has_excused_silence_) {
+    has_excused_silence_ = true;
+    heard_ = now_ - timeout();
+    return;
+  }
+  local_health_.on_timeout(now_);
+  leave(link_ == Link::kOpen ? "the voter stopped responding" : "connect timed out");
 }
 
 /// Returns the map's voters, then the initial addresses, without duplicates.
@@ -110,11 +125,10 @@ void ObserverCore::lose() {
   leader_.reset();
   if (!connectivity_->members.empty()) connectivity_ = std::make_shared<const Connectivity>();
   check_whether_behind();
-  const size_t voters = std::max<size_t>(known_voters().size(), 1);
-  if (tries_ < voters) {
+  if (failed_rounds() == 0) {
     next_try_ = now_;
   } else {
-    const size_t rounds = std::min<size_t>(tries_ / voters - 1, 16);
+    const size_t rounds = std::min<size_t>(failed_rounds() - 1, 16);
     const Duration pause =
         std::min(options_.reconnect_backoff * (1 << rounds), options_.reconnect_backoff_max);
     // The jitter keeps the observers of a failed voter from reconnecting all at once.
@@ -142,6 +156,9 @@ void ObserverCore::on_connected(raft::MemberId member, const cluster::Program& p
   voters_program_ = program;
   heard_anything_ = has_excused_silence_ = false;
   heard_ = led_ = now;
+  leaderless_timeout_ = options_.leaderless_timeout;
+  if (failed_rounds() != 0)
+    leaderless_timeout_ += Duration(random_.between(0, 2 * leaderless_timeout_.count()));
   Subscribe subscribe{.name = process_.name, .interval = interval_};
   if (has_map_) {
     subscribe.cluster = map_.cluster;
@@ -285,7 +302,7 @@ void ObserverCore::handle(const Keepalive& message) {
   is_leaderless_ = !leader_;
   if (is_ahead_of_only_voter()) is_voter_set_back_ = true;
   if (leader_) led_ = now_;
-  if (!leader_ && now_ - led_ >= options_.leaderless_timeout) leave("the voter knows no leader");
+  if (!leader_ && now_ - led_ >= leaderless_timeout_) leave("the voter knows no leader");
 }
 
 void ObserverCore::handle(const Goodbye& message) { leave(to_string(message.reason)); }

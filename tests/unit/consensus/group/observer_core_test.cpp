@@ -157,6 +157,24 @@ TEST_CASE("an observer that was stalled reads its socket before it blames its vo
   CHECK(observer.time_until_it_leaves(1s) == 1100ms);
 }
 
+TEST_CASE("an observer that finds every voter silent waits longer, and so reconnects less") {
+  Following observer;
+  observer.hear(Changes{2, 3, {{3, cluster::encode(cluster::Change(cluster::RaiseVersion{4}))}}});
+  ObserverCore& core = observer.core();
+  std::vector<Duration> silences;
+  Instant connected = observer.now();
+  while (silences.size() < 10) {
+    const Instant now = core.next_deadline();
+    core.on_time(now);
+    const ObserverOutput output = core.take_output();
+    if (output.disconnect) silences.push_back(now - connected);
+    if (output.connect) core.on_connected({}, {}, connected = now);
+  }
+  CHECK(silences[2] < 410ms);
+  CHECK(silences.back() > 1s);
+  CHECK(std::ranges::max(silences) < 2s);
+}
+
 TEST_CASE("bytes that are no message end the connection to the voter") {
   Following observer;
   CHECK_FALSE(observer.core().on_message("?", observer.now()));
