@@ -12,6 +12,8 @@ namespace quorate::process {
 namespace {
 
 constexpr base::Duration kTick = std::chrono::milliseconds(100);
+/// This stays well below relay::FenceLease::kInterval, because the ticks renew that lease.
+constexpr base::Duration kObserverTick = std::chrono::milliseconds(334);
 /// A timer may fire 1 ms early, and the work of each second would then wait for the next tick.
 constexpr base::Duration kIdleTick = std::chrono::milliseconds(1002);
 constexpr base::Duration kHurryTime = std::chrono::seconds(2);
@@ -44,17 +46,27 @@ void Ticker::on_link_events(const std::vector<relay::LinkEvent>& events) {
   // The voter may have fallen silent together with the server, so the next report is too late.
   const bool is_late =
       std::ranges::count(events, relay::LinkEvent::Kind::kLate, &relay::LinkEvent::kind) != 0;
-  is_late ? on_traffic() : hurry();
+  if (is_late) on_traffic();
+  const base::Instant now = common::monotonic_now();
+  if (now >= std::exchange(errors_last_until_, now + kHurryTime) || interval_ == kIdleTick) hurry();
 }
 
 void Ticker::on_traffic() {
   idle_from_ = std::max(idle_from_, common::monotonic_now() + link::kIdleAfter);
-  hurry();
+  if (interval_ == kIdleTick) hurry();
 }
 
 void Ticker::hurry() {
-  hurries_until_ = common::monotonic_now() + kHurryTime;
-  if (interval_ == kIdleTick) set_interval(std::chrono::milliseconds(1), kTick);
+  const base::Instant now = common::monotonic_now();
+  hurries_until_ = now + kHurryTime;
+  const base::Duration wanted = wanted_interval(now);
+  if (wanted < interval_) set_interval(std::chrono::milliseconds(1), wanted);
+}
+
+base::Duration Ticker::wanted_interval(base::Instant now) const {
+  if (idle_from_ == base::kNever) return kTick;
+  if (now >= std::max(idle_from_, hurries_until_)) return kIdleTick;
+  return now < hurries_until_ ? kTick : kObserverTick;
 }
 
 void Ticker::tick() {
@@ -62,8 +74,8 @@ void Ticker::tick() {
   const base::Duration delay = now - std::exchange(due_, now + interval_);
   const bool is_idle = now >= idle_from_;
   on_tick_(is_idle, delay);
-  if (now >= std::max(idle_from_, hurries_until_) && interval_ != kIdleTick)
-    set_interval(kIdleTick, kIdleTick);
+  if (const base::Duration wanted = wanted_interval(now); wanted != interval_)
+    set_interval(wanted, wanted);
 }
 
 void Ticker::set_interval(base::Duration first, base::Duration interval) {

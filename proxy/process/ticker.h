@@ -1,7 +1,10 @@
 // Ticker: the timer of the control thread's ticks, which come ten times a second.
 //
-// A fleet may have thousands of observers, most of them *idle*: they have had no command, blocked
-// client or subscriber for a minute. Such an observer ticks once a second, except after hurry().
+// A fleet may have thousands of observers, and the ticks are most of their CPU time. So an observer
+// ticks that often only after hurry(), and otherwise three times a second. An *idle* one ticks once
+// a second: it has had no command, blocked client or subscriber for a minute. Errors that go on
+// bring no more ticks than their beginning, so that the sidecars of a host do not prolong its
+// overload.
 #pragma once
 
 #include <uv.h>
@@ -36,6 +39,7 @@ class Ticker {
  private:
   void on_traffic();
   void tick();
+  base::Duration wanted_interval(base::Instant now) const;
   void set_interval(base::Duration first, base::Duration interval);
 
   const relay::ProcessFacts& facts_;
@@ -45,6 +49,7 @@ class Ticker {
   base::Instant due_{};
   base::Instant idle_from_ = base::kNever;
   base::Instant hurries_until_{};
+  base::Instant errors_last_until_{};
   uint64_t bytes_ = 0;  ///< from and to all clients, at the last report
 };
 

@@ -457,11 +457,13 @@ std::vector<Finding> assess_cluster(const Situation& situation) {
     findings.push_back(leader_loss(situation));
   if (condition.is_disk_stalled) findings.push_back(stalled_disk());
   // The leader ends the session of a member that it does not hear.
-  std::set<cluster::MemberId> heard;
-  for (const auto& [id, session] : situation.map.sessions) heard.insert(session.member);
+  const auto is_heard = [&](cluster::MemberId member) {
+    return std::ranges::any_of(situation.map.sessions,
+                               [member](const auto& one) { return one.second.member == member; });
+  };
   for (const auto& [id, member] : situation.map.members) {
     if (member.role == cluster::MemberRole::kVoter) assess_file(situation, member, findings);
-    if (member.role == cluster::MemberRole::kObserver || heard.contains(id)) continue;
+    if (member.role == cluster::MemberRole::kObserver || is_heard(id)) continue;
     if (member.name.empty()) {
       cluster::Member founder = member;  // it has never run, so only its address is known
       founder.name = member.address;

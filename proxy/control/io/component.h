@@ -40,8 +40,8 @@ class Component {
   virtual void on_map() {}
   /// Called when Topology has a new plan.
   virtual void on_plan() {}
-  /// Called ten times a second, from the start of the workers until close(). An idle observer
-  /// gets only one call a second, except after a new plan and during a drill.
+  /// Called ten times a second, from the start of the workers until close(). An observer gets
+  /// fewer calls, down to one a second, except after a new plan or an error, and in a drill.
   virtual void on_tick(const Tick&) {}
   /// Closes the component's handles. The loop then runs until all of them are closed.
   virtual void close() {}

@@ -109,6 +109,13 @@ FleetStats FleetMonitor::add_up() {
 
   table_.expire(now);
   FleetStats part = table_.with_observers(own_);
+  // An observer misses all other proxies, so only a new map changes that long list.
+  if (status.role == member::Role::kObserver && named_map_ == topology_.shared_map()) {
+    sum_.proxies = part.proxies;
+    sum_.traffic = part.traffic;
+    return part;
+  }
+  named_map_ = topology_.shared_map();
   sum_ = table_.with_members(part, topology_.map(), now);
   return part;
 }

@@ -95,6 +95,7 @@ class FleetMonitor final : public Component {
   std::vector<SlowPool> slow_pools_;
   StatsTable table_;
   FleetStats sum_;
+  std::shared_ptr<const cluster::ClusterMap> named_map_;  // the source of `sum_.missing`
   TrafficHistory history_;
   ServerPoller servers_;
   PoolDifferences differences_;

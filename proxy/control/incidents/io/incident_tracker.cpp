@@ -68,7 +68,8 @@ double runnable_threads_per_core() {
   double average = 0;
   double runnable = 0;
   file >> average >> average >> average >> runnable;
-  return runnable / std::max(1.0, static_cast<double>(::sysconf(_SC_NPROCESSORS_ONLN)));
+  static const double cores = std::max(1.0, static_cast<double>(::sysconf(_SC_NPROCESSORS_ONLN)));
+  return runnable / cores;
 }
 
 }  // namespace

@@ -39,6 +39,11 @@ void PolicyReporter::on_plan() {
   }
 }
 
+void PolicyReporter::on_map() {
+  has_any_named_keys_ = std::ranges::any_of(
+      topology_.map().sessions, [](const auto& entry) { return entry.second.has_named_keys; });
+}
+
 void PolicyReporter::on_tick(const Tick& tick) {
   if (!settings_.cluster.grouped()) return;
   const member::MemberStatus status = tick.membership.member_status();
@@ -61,8 +66,7 @@ void PolicyReporter::on_tick(const Tick& tick) {
           ? session.keys != keys_ || session.policies_epoch < std::min(awaited, adopted_epoch_)
           : awaited != 0 || cluster::is_confined(map, session) ||
                 std::ranges::any_of(keys_, [](const auto& one) { return !one.ids.empty(); }) ||
-                std::ranges::any_of(map.sessions,
-                                    [](const auto& entry) { return entry.second.has_named_keys; });
+                has_any_named_keys_;
   if (!is_new || is_requesting_) return;
   // A voter leaves out the pools that the credential lacks, so the session may never have `keys_`.
   Noted noted{session.id, adopted_epoch_, keys_};

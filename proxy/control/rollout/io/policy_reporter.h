@@ -22,6 +22,7 @@ class PolicyReporter final : public Component {
                  relay::ProcessFacts& facts)
       : settings_(settings), topology_(topology), queries_(queries), facts_(facts) {}
 
+  void on_map() override;
   void on_plan() override;
   void on_tick(const Tick& tick) override;
 
@@ -37,7 +38,8 @@ class PolicyReporter final : public Component {
   WorkerQueries& queries_;
   relay::ProcessFacts& facts_;
   std::vector<cluster::PoolKeys> keys_;
-  uint64_t adopted_epoch_ = 0;  // by all workers
+  uint64_t adopted_epoch_ = 0;       // by all workers
+  bool has_any_named_keys_ = false;  // any session of the map
   bool is_asking_ = false;
   bool is_requesting_ = false;
   Noted noted_;  // the last note
