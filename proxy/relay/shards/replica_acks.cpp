@@ -159,6 +159,11 @@ void ReplicaAcks::release() {
 void ReplicaAcks::send_rounds() {
   for (Link* link : core_.turn.attention_links) {
     if (!link->redis.awaits_acks || !servers_[link->backend()].is_primary) continue;
+    if (ShardAcks& own = *servers_[link->backend()].shard;
+        own.primary().is_idle && !link->pendings().empty()) [[unlikely]] {
+      own.end_idle_time();
+      list(own);
+    }
     if (!examine(*link) || link->is_lent() || !link->takes_requests()) continue;
     // A user's bytes could forge the answer to a round, and so release the replies of other users.
     if (link->user != link::kNoUser) continue;

@@ -149,6 +149,12 @@ void ShardAcks::open_feeds() {
   }
 }
 
+void ShardAcks::end_idle_time() {
+  primary_->is_idle = false;
+  primary_->used_at = core_.turn.now();
+  was_idle_ = true;
+}
+
 void ShardAcks::on_feed_reply(Link& feed, std::string_view reply) {
   MarkerTracker& markers = settlement_.markers();
   wire::RespCursor cursor(reply);
@@ -304,6 +310,10 @@ bool ShardAcks::needs_idle_round() {
 }
 
 void ShardAcks::end_turn() {
+  if (was_idle_) [[unlikely]] {
+    was_idle_ = false;
+    open_feeds();
+  }
   Link* other = std::exchange(other_with_commands_, nullptr);
   bool has_commands = std::exchange(ack_link_has_commands_, false);
   if (takes_bypass()) {

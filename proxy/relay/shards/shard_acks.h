@@ -54,6 +54,9 @@ class ShardAcks {
   bool adopt(const ShardPlan& plan, size_t max_bytes);
   /// Opens the feeds that are closed.
   void open_feeds();
+  /// An observer's idle primary has got a request. end_turn() opens the feeds, so that they are
+  /// subscribed before the next write: only a write with markers can be settled.
+  void end_idle_time();
   /// Lets all replies leave and closes the feeds, because the replies need not wait any more.
   void close();
 
@@ -138,6 +141,7 @@ class ShardAcks {
   std::atomic<uint32_t>* unacked_ = nullptr;  // the counter, while it counts this shard
   Round released_before_ = 0;                 // the last released round when the count began
   base::Instant next_idle_round_{};
+  bool was_idle_ = false;
 
   link::Link* ack_link_ = nullptr;
   Round ack_link_round_ = 0;  // the round that the next reply on the ack link belongs to
