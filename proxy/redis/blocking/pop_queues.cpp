@@ -161,11 +161,17 @@ void PopQueues::on_try_answered(const Session& session, size_t key, bool has_pop
 
 void PopQueues::sleep(const Session& session) {
   Waiter& waiter = waiters_.at(session.id.place);
-  if (!waiter.keys) add_to_standbys(session, waiter);
+  const bool is_first_sleep = !waiter.keys;
+  if (is_first_sleep) add_to_standbys(session, waiter);
   for (size_t key = 0; key < waiter.queues.size(); ++key) {
     Queue& queue = *waiter.queues[key];
     const Sleeper sleeper{session.id, key, waiter.keys.value_or(0)};
     if (queue.sleepers.try_emplace(waiter.ticket, sleeper).second) publish(queue);
+    // add() checks no stream, and a former standby has ignored its invalidation.
+    if (is_first_sleep && queue.name->type == Type::kStream && !queue.is_tracked &&
+        tracking_.contains(queue.backend) && !is_standby(queue)) {
+      queue.next_check = {};
+    }
     advance(queue);
   }
 }
