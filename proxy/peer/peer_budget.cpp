@@ -1,6 +1,7 @@
 #include "proxy/peer/peer_budget.h"
 
 #include <algorithm>
+#include <string_view>
 #include <utility>
 
 #include "consensus/cluster/observers/observer_credential.h"
@@ -39,8 +40,17 @@ std::optional<uint64_t> PeerBudget::to_close(size_t max_memory) const {
   const bool restricted_hold_much =
       restricted_.sum > std::min((kMaxHeldBytes - kMaxMessageBytes) / 2, max / 4);
   const Holders& holders = restricted_hold_much ? restricted_ : members_;
-  return std::ranges::max_element(holders.bytes, {}, [](const auto& one) { return one.second; })
-      ->first;
+  // The credential that holds most goes first, however small each of its connections is.
+  const auto credential_of = [this](uint64_t connection) {
+    const auto found = credentials_.find(connection);
+    return found != credentials_.end() ? std::string_view(found->second) : std::string_view();
+  };
+  std::map<std::string_view, size_t> sums;
+  for (const auto& [connection, bytes] : holders.bytes) sums[credential_of(connection)] += bytes;
+  const auto rank = [&](const auto& one) {
+    return std::pair(sums.at(credential_of(one.first)), one.second);
+  };
+  return std::ranges::max_element(holders.bytes, {}, rank)->first;
 }
 
 }  // namespace quorate::peer

@@ -175,4 +175,19 @@ TEST_CASE("one credential cannot take all connections of the peer port") {
   CHECK(budget.admit(++id, "shop", 2));
 }
 
+TEST_CASE("many small connections of one credential displace no connection of another") {
+  constexpr size_t kMaxMemory = size_t{3} << 20;
+  PeerBudget budget;
+  for (uint64_t id = 1; id <= 100; ++id) {
+    REQUIRE(budget.admit(id, "blog", 2));
+    budget.set(id, 10'000, true);
+  }
+  REQUIRE(budget.admit(101, "shop", 2));
+  budget.set(101, 200'000, true);
+  while (const auto id = budget.to_close(kMaxMemory)) {
+    REQUIRE(*id != 101);
+    budget.remove(*id);
+  }
+}
+
 }  // namespace quorate::peer
