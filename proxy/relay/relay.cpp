@@ -114,7 +114,7 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   }
   for (link::Backend* backend : with_new_users) recovery_.on_new_users(*backend);
   if (former != nullptr) close_clients_in_lost_databases(core_, *former);
-  if (former != nullptr && former->drill.secret != plan->drill.secret) {
+  if (former != nullptr && former->drill.secret_hash != plan->drill.secret_hash) {
     for (Session* canary : core_.clients.on_drill_changed()) core_.clients.kill(*canary);
   }
   adoption_.adopt(former.get());

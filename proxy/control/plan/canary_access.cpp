@@ -27,7 +27,7 @@ bool CanaryAccess::update(const std::optional<RunningDrill>& running, bool has_f
   }
   if (!running || now > expires_) {
     if (!plan_.is_running() || now < last_running_ + kLastChecks) return false;
-    plan_.secret.clear();
+    plan_.secret_hash.clear();
     if (has_finished) plan_.keys_until = older_keys_until_;
     return true;
   }
@@ -37,8 +37,7 @@ bool CanaryAccess::update(const std::optional<RunningDrill>& running, bool has_f
   // The canaries watch a key for as long as the drill may take, and may write it at the very end.
   const base::WallTime watched = ends - wall_time_of(running->began_ms);
   plan_.keys_until = std::max(plan_.keys_until, ends + watched + cluster::kSpareCanaryLife);
-  const std::string secret = secret_text(running->secret);
-  return std::exchange(plan_.secret, secret) != secret;
+  return std::exchange(plan_.secret_hash, running->secret_hash) != running->secret_hash;
 }
 
 }  // namespace quorate::control

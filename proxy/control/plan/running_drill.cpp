@@ -4,11 +4,13 @@
 
 #include <utility>
 
+#include "backends/wire/acl.h"
 #include "proxy/common/json_fields.h"
 
 namespace quorate::control {
 
-JSON_FIELDS_OF(RunningDrill, self.title, self.by, self.began_ms, self.ends_ms, self.request)
+JSON_FIELDS_OF(RunningDrill, self.title, self.by, self.began_ms, self.ends_ms, self.request,
+               omit_empty(self.secret_hash))
 
 std::optional<RunningDrill> running_drill(const cluster::ClusterMap& map) {
   const cluster::Lease* lease = map.drill();
@@ -20,14 +22,19 @@ RunningDrill drill_of(const cluster::Lease& lease) {
   auto read = common::read_json<RunningDrill>(lease.what);
   RunningDrill drill = read ? std::move(read).value() : RunningDrill{};
   drill.number = lease.drill;
-  drill.secret = lease.nonce;
+  drill.nonce = lease.nonce;
+  if (drill.secret_hash.empty())
+    drill.secret_hash = wire::sha256_hex(drill_secret(lease.nonce, {}));
   return drill;
 }
 
 std::string lease_text(const RunningDrill& drill) { return common::write_json(drill); }
 
-std::string secret_text(const cluster::Nonce& secret) {
-  return fmt::format("{:016x}{:016x}", secret.high, secret.low);
+std::string drill_secret(const cluster::Nonce& nonce, std::string_view cluster_secret) {
+  std::string digits = fmt::format("{:016x}{:016x}", nonce.high, nonce.low);
+  if (cluster_secret.empty()) return digits;
+  return wire::sha256_hex(fmt::format("drill {} {}", digits, cluster_secret))
+      .substr(0, digits.size());
 }
 
 std::vector<KnownProxy> proxies_of(const cluster::ClusterMap& map) {

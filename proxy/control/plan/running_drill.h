@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"
@@ -15,12 +16,14 @@ namespace quorate::control {
 
 struct RunningDrill {
   uint64_t number = 0;
-  std::string title{};      ///< such as "backend 10.0.1.1:6379 dead for 60s"
-  std::string by{};         ///< user@host
-  cluster::Nonce secret{};  ///< lets the canaries use the reserved keys
-  int64_t began_ms = 0;     ///< in the cluster's time
-  int64_t ends_ms = 0;      ///< the drill ends then at the latest
-  std::string request{};    ///< the id of the request that began the drill; may be empty
+  std::string title{};     ///< such as "backend 10.0.1.1:6379 dead for 60s"
+  std::string by{};        ///< user@host
+  cluster::Nonce nonce{};  ///< of the lease
+  int64_t began_ms = 0;    ///< in the cluster's time
+  int64_t ends_ms = 0;     ///< the drill ends then at the latest
+  std::string request{};   ///< the id of the request that began the drill; may be empty
+  /// The SHA-256 of the secret that lets the canaries use the reserved keys.
+  std::string secret_hash{};
 
   bool operator==(const RunningDrill&) const = default;
 };
@@ -32,11 +35,13 @@ inline constexpr const char* kDrillFinished = "finished";
 std::optional<RunningDrill> running_drill(const cluster::ClusterMap& map);
 /// Returns the drill that a lease of kind kDrill stands for. Unreadable parts are left empty.
 RunningDrill drill_of(const cluster::Lease& lease);
-/// Returns the text of the drill's lease. The lease itself has the number and the secret.
+/// Returns the text of the drill's lease. The lease itself has the number and the nonce.
 std::string lease_text(const RunningDrill& drill);
 
-/// Returns 32 hexadecimal digits.
-std::string secret_text(const cluster::Nonce& secret);
+/// Returns a drill's secret: 32 hexadecimal digits. Each observer reads the nonce in the map, so
+/// the secret also needs the cluster's. Without `cluster_secret` it is the nonce, as in release
+/// 0.3.0.
+std::string drill_secret(const cluster::Nonce& nonce, std::string_view cluster_secret);
 
 struct KnownProxy {
   std::string name;

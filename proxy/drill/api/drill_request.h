@@ -41,7 +41,7 @@ base::Result<DrillRequest, std::string> parse_request(std::string_view body);
 struct DrillBegun {
   bool ok = true;
   uint64_t number = 0;
-  std::string secret{};  ///< see control::secret_text()
+  std::string secret{};  ///< see control::drill_secret()
   int64_t began_ms = 0;
 
   JSON_FIELDS(ok, number, secret, began_ms)

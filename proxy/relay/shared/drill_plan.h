@@ -1,10 +1,10 @@
 // DrillPlan: what the workers know about drills, for the sake of the canaries' keys.
 #pragma once
 
-#include <cstddef>
 #include <string>
 #include <string_view>
 
+#include "backends/wire/acl.h"
 #include "consensus/base/time.h"
 
 namespace quorate::relay {
@@ -13,23 +13,15 @@ namespace quorate::relay {
 inline constexpr std::string_view kWrongDrillSecret = "no drill with this secret is running";
 
 struct DrillPlan {
-  /// Makes a connection the drill's own. Empty if no drill runs.
-  std::string secret;
+  /// The SHA-256 of the secret that makes a connection the drill's own. Empty if no drill runs.
+  std::string secret_hash;
   /// Canary keys may exist until then: a drill that was killed has not deleted its keys.
   base::WallTime keys_until{};
 
-  bool is_running() const { return !secret.empty(); }
+  bool is_running() const { return !secret_hash.empty(); }
   bool may_have_keys(base::WallTime now) const { return is_running() || now < keys_until; }
 
-  /// The time that this takes does not depend on where `given` differs from the secret.
-  bool accepts(std::string_view given) const {
-    if (!is_running() || given.size() != secret.size()) return false;
-    unsigned difference = 0;
-    for (size_t i = 0; i < secret.size(); ++i) {
-      difference |= static_cast<unsigned char>(given[i] ^ secret[i]);
-    }
-    return difference == 0;
-  }
+  bool accepts(std::string_view secret) const { return wire::sha256_hex(secret) == secret_hash; }
 };
 
 }  // namespace quorate::relay

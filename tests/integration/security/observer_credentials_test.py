@@ -7,12 +7,13 @@ import os
 import struct
 
 from codec.policies import NEW as NEW_KEY, OLD as OLD_KEY, encrypting
+from drill.drills import Drill
 from harness import QUORATE, main, run, slow, wait_until
 from harness.certificates import Authority
 from harness.cluster import SECRET
 from harness.peer import FOLLOW, FORWARD, FORWARD_REPLY, STATS, Peer, counted
 from harness.quorum import MAC_KEY, QuorumTest
-from harness.resp import Resp
+from harness.resp import Error, Resp
 from security.peer_sessions import OBSERVER_SECRET, forged_forward, open_session, refused
 
 SHOP, BLOG, NEW = "the secret of the shop", "the secret of the blog", "a secret that replaces another"
@@ -86,6 +87,23 @@ class Pools(CredentialTest):
             self.assertIn(b"-NOPERM this observer does not have the mac_key", self.forward(voter, secret))
         with Resp(voter.proxy.address()) as client:
             self.assertIsNone(client.ask("GET", "k"))
+
+    def test_it_cannot_log_in_as_a_drill(self):
+        (voter,) = self.voters()
+
+        def logs_in(secret):
+            with Resp(voter.proxy.address()) as client:
+                return not isinstance(client.ask("QUORATE", "DRILL", secret), Error)
+
+        with Drill(voter, title="the lease begins here") as drill:
+            wait_until(lambda: logs_in(drill.secret), "the drill's login")
+            peer = self.hostile(voter, BLOG)
+            peer.send(FOLLOW, struct.pack("<BH32xq", 1, 2, 60 * 10**9))  # Subscribe
+            seen = b""
+            while b"the lease begins here" not in seen:
+                seen += peer.receive(FOLLOW)
+            self.assertNotIn(drill.secret.encode(), seen)
+            self.assertNotIn(struct.pack("<Q", int(drill.secret[:16], 16)), seen)
 
 
 class Stats(CredentialTest):

@@ -6,6 +6,7 @@
 #include <variant>
 #include <vector>
 
+#include "backends/wire/acl.h"
 #include "consensus/group/observer_rights.h"
 #include "proxy/admin/drill_routes.h"
 #include "proxy/common/clock.h"
@@ -26,9 +27,8 @@ constexpr base::Duration kEndAwaited = std::chrono::seconds(2);
 
 std::string api_json(const auto& reply) { return common::write_json(reply) + "\n"; }
 
-std::string drill_has_begun(uint64_t number, const cluster::Nonce& secret, int64_t began_ms) {
-  return api_json(
-      DrillBegun{.number = number, .secret = control::secret_text(secret), .began_ms = began_ms});
+std::string drill_has_begun(uint64_t number, const std::string& secret, int64_t began_ms) {
+  return api_json(DrillBegun{.number = number, .secret = secret, .began_ms = began_ms});
 }
 
 std::string fault_has_begun(int64_t began_ms, int64_t ends_ms) {
@@ -180,8 +180,14 @@ std::optional<DrillApi::Reply> DrillApi::reply_to_begin(const Waiting& waiting) 
   const std::optional<control::RunningDrill>& running = agent_.drill_state().running();
   if (!running) return std::nullopt;
   const bool is_retry = !running->request.empty() && running->request == waiting.request.request_id;
-  if (running->secret == waiting.nonce || is_retry) {
-    return Reply{200, drill_has_begun(running->number, running->secret, running->began_ms)};
+  if (running->nonce == waiting.nonce || is_retry) {
+    // The proxy that has begun the drill may be at another step of a rotation.
+    for (const std::string& known :
+         {settings_.cluster.secret, settings_.cluster.second_secret, std::string()}) {
+      const std::string secret = control::drill_secret(running->nonce, known);
+      if (wire::sha256_hex(secret) == running->secret_hash)
+        return Reply{200, drill_has_begun(running->number, secret, running->began_ms)};
+    }
   }
   return Reply{409, admin::refusal_json(fmt::format(
                         "drill {} is running ({}, by {}), and only one drill runs at a time; "
@@ -219,11 +225,16 @@ void DrillApi::propose(uint64_t id, base::Instant now) {
   if (!waiting.change) {
     waiting.began_ms = agent_.faults().cluster_ms();
     if (request.kind == RequestKind::kBegin) {
+      const bool is_derived = topology_.map().cluster_version >= 4;
+      waiting.secret =
+          control::drill_secret(waiting.nonce, is_derived ? settings_.cluster.secret : "");
+      const std::string hash = is_derived ? wire::sha256_hex(waiting.secret) : "";
       const std::string text = control::lease_text({.title = request.title,
                                                     .by = request.by,
                                                     .began_ms = waiting.began_ms,
                                                     .ends_ms = waiting.began_ms + request.length_ms,
-                                                    .request = request.request_id});
+                                                    .request = request.request_id,
+                                                    .secret_hash = hash});
       waiting.change = cluster::BeginDrill{waiting.nonce, least_number_(), request.length_ms, text};
     } else {
       control::Fault fault = request.fault;
@@ -249,7 +260,7 @@ void DrillApi::on_outcome(uint64_t id, const group::Outcome& outcome) {
     const int64_t began_ms = waiting.began_ms;
     waiting.verdict = {200,
                        request.kind == RequestKind::kBegin
-                           ? drill_has_begun(done->id, waiting.nonce, began_ms)
+                           ? drill_has_begun(done->id, waiting.secret, began_ms)
                            : fault_has_begun(began_ms, began_ms + length_ms_of(request.fault))};
   } else if (refused == nullptr) {
     waiting.was_unknown = true;

@@ -55,6 +55,7 @@ class DrillApi {
     DrillRequest request;
     Answer answer;
     base::Instant deadline{};
+    std::string secret{};  ///< of the drill that `change` begins
     cluster::Nonce nonce{};
     int64_t began_ms = 0;
     std::optional<cluster::Change> change{};  ///< set while the cluster may have taken it

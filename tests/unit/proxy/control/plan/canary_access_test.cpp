@@ -7,7 +7,12 @@ namespace {
 
 using std::chrono::seconds;
 
-RunningDrill drill_for_pass() { return {.number = 1, .began_ms = 1'000'000, .ends_ms = 1'300'000}; }
+RunningDrill drill_for_pass() {
+  return {.number = 1,
+          .began_ms = 1'000'000,
+          .ends_ms = 1'300'000,
+          .secret_hash = wire::sha256_hex("open")};
+}
 
 TEST_CASE(
     "canary pass: the secret lasts a minute longer than its drill, and the keys much longer") {
@@ -19,9 +24,9 @@ TEST_CASE(
   CHECK(pass.update(running, false, seconds(1000)));
   CHECK_FALSE(pass.update(running, false, seconds(1100)));
   CHECK_FALSE(pass.update(std::nullopt, false, seconds(1159)));
-  CHECK(pass.plan().accepts(secret_text(running.secret)));
+  CHECK(pass.plan().accepts("open"));
   CHECK(pass.update(std::nullopt, false, seconds(1160)));
-  CHECK_FALSE(pass.plan().accepts(secret_text(running.secret)));
+  CHECK_FALSE(pass.plan().accepts("open"));
   CHECK(pass.plan().may_have_keys(seconds(2199)));
   CHECK_FALSE(pass.plan().may_have_keys(seconds(2200)));
 }
@@ -49,10 +54,12 @@ TEST_CASE("canary pass: a finished drill leaves no keys to hide, but an abandone
   pass.update(std::nullopt, true, seconds(1060));
   CHECK_FALSE(pass.plan().may_have_keys(seconds(1060)));
 
-  pass.update(RunningDrill{.number = 2, .began_ms = 1'100'000, .ends_ms = 1'200'000}, false,
-              seconds(1100));
-  pass.update(RunningDrill{.number = 3, .began_ms = 1'150'000, .ends_ms = 1'450'000}, false,
-              seconds(1150));
+  pass.update(
+      RunningDrill{.number = 2, .began_ms = 1'100'000, .ends_ms = 1'200'000, .secret_hash = "2"},
+      false, seconds(1100));
+  pass.update(
+      RunningDrill{.number = 3, .began_ms = 1'150'000, .ends_ms = 1'450'000, .secret_hash = "3"},
+      false, seconds(1150));
   pass.update(std::nullopt, true, seconds(1210));
   CHECK(pass.plan().may_have_keys(seconds(1899)));
   CHECK_FALSE(pass.plan().may_have_keys(seconds(1900)));

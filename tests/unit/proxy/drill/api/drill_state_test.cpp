@@ -7,6 +7,7 @@
 #include <array>
 #include <chrono>
 
+#include "backends/wire/acl.h"
 #include "consensus/cluster/cluster_change.h"
 
 namespace quorate::drill {
@@ -95,7 +96,10 @@ TEST_CASE_FIXTURE(DrilledCluster, "a stop is final while the map still has the d
   agree(cluster::BeginDrill{{1, 2}, 0, 60'000, "unreadable"});
   one.on_map(map, now);
   one.on_gossip(stopper.gossip(), now);
-  CHECK(one.running() == control::RunningDrill{.number = 2, .secret = {1, 2}});
+  CHECK(one.running() ==
+        control::RunningDrill{.number = 2,
+                              .nonce = {1, 2},
+                              .secret_hash = wire::sha256_hex(control::drill_secret({1, 2}, {}))});
 }
 
 TEST_CASE_FIXTURE(DrilledCluster, "a drill that was over before the start is no event") {
