@@ -40,7 +40,7 @@ auth:
   # A Secret with the keys `secret`, `server-password` and `mac-key`, each from
   # `--from-literal=KEY=$(openssl rand -base64 32)`, so without a newline. It also needs the keys of sidecar.credentials.
   # Sidecars log in at Redis with `sidecar-password` and `sidecar-user`, a name that begins with "sidecar-".
-  # "" = the chart generates them. `mac-key` belongs to the stored data; docs/operating/secrets.md rotates the others.
+  # "" = the chart generates them. `mac-key` belongs to the stored data; docs/operating/secrets.md says how the others change.
   existingClusterSecret: ""
   # A Secret with the key `token`, with which the servers' agents drain their servers. "" = the chart generates one.
   existingAgentSecret: ""
