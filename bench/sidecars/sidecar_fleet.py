@@ -16,6 +16,8 @@ if reference := os.environ.get("QUORATE_REFERENCE"):
 
 PASSWORD = "the password of the servers"
 OBSERVER_SECRET = "a secret that all sidecars have"
+SIDECAR_LOGIN = {"user": "sidecar-1", "password": "the-password-of-the-sidecars"}
+SIDECAR_RULES = "~* &* +@all -@admin -migrate +client|id +client|tracking +client|caching +client|unblock"
 
 
 class Chart(Stage, ShardsTest):
@@ -24,7 +26,8 @@ class Chart(Stage, ShardsTest):
     run_flags = ("--watch",)
 
     def server(self):
-        return self.shard_server("--requirepass", PASSWORD, "--masterauth", PASSWORD)
+        user = [SIDECAR_LOGIN["user"], "on", ">" + SIDECAR_LOGIN["password"], *SIDECAR_RULES.split()]
+        return self.shard_server("--requirepass", PASSWORD, "--masterauth", PASSWORD, "--user", *user)
 
 
 def usage(children):
@@ -48,6 +51,13 @@ def work_of(server):
         "bytes": int(info["total_net_input_bytes"]) + int(info["total_net_output_bytes"]),
         "connections": int(info["connected_clients"]),
     }
+
+
+def lower_priority(child):
+    """Voters and servers have CPU of their own in a real fleet. Here each would get as much as one sidecar."""
+    for task in Path(f"/proc/{child.pid}/task").iterdir():
+        with contextlib.suppress(ProcessLookupError):
+            os.setpriority(os.PRIO_PROCESS, int(task.name), 19)
 
 
 class Meter:
@@ -85,14 +95,23 @@ class Fleet:
         self.on = on
         self.sidecars, self.addresses = [], []
         self.servers = [on.server() for _ in range(3 if consistency == "quorum" else 2)]
-        backends = [{"address": one.address, "password": PASSWORD} for one in self.servers]
-        self.pool = {
-            "consistency": consistency,
-            "backends": backends if consistency == "quorum" else [backends],
-            "password_hosts": [HOST],
-        }
+
+        def pool(login):
+            backends = [{"address": one.address, **login} for one in self.servers]
+            return {
+                "consistency": consistency,
+                "backends": backends if consistency == "quorum" else [backends],
+                "password_hosts": [HOST],
+            }
+
+        own = pool({"password": PASSWORD})
+        if program == QUORATE:
+            self.pool = pool(SIDECAR_LOGIN)
+            trust = {"credentials": {"application": {"secret": OBSERVER_SECRET, "pools": ["p"]}}}
+        else:  # the chart of release 0.3.0
+            self.pool, trust = own, {"observer_secret": OBSERVER_SECRET}
         on.program, on.workers = program, 2
-        self.voters = on.found("abc", self.pool, observer_secret=OBSERVER_SECRET)
+        self.voters = on.found("abc", own, **trust)
         if consistency != "quorum":
             on.wait_for_copies(self.voters[0], [self.servers])
         on.workers = 1
@@ -107,6 +126,7 @@ class Fleet:
         new = [self.sidecar().start().proxy for _ in range(count - len(self.sidecars))]
         for one in new:
             wait_until(lambda: one.get("/readyz")[0] == 200 or time.sleep(0.1), "a sidecar to be ready", 120)
+            lower_priority(one)
         self.sidecars += new
         self.addresses += [one.address() for one in new]
 
@@ -135,6 +155,7 @@ class Twemproxies:
             self.sidecars.append(self.on.spawn(command, config + ".log"))
             self.addresses.append(address)
             wait_until(lambda: listens(address), "twemproxy")
+            lower_priority(self.sidecars[-1])
 
 
 @contextlib.contextmanager

@@ -223,7 +223,8 @@ def write(results, kept):
             "# A fleet of sidecars",
             "",
             f"`make bench NAME=sidecars` wrote this page on {os.cpu_count()} cores, at a load average of up to {max(loads):.1f}. "
-            "Three voters, the sidecars and the servers ran on loopback, with the settings of the Helm chart.",
+            "Three voters, the sidecars and the servers ran on loopback, with the settings of the Helm chart. "
+            "The sidecars had the lowest priority, so that they took no CPU from the voters and the servers.",
             *(f"The rows `reference` are {one}." for one in references if one),
             "",
             *lines,
