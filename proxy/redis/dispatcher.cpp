@@ -269,7 +269,7 @@ Stop Dispatcher::log_in_to_drill(Session& session, Arguments arguments) {
   }
   // A canary may come before the proxy has heard of its drill. That is no real client's error.
   session.is_canary = true;
-  // The secret has 128 random bits, so guesses need no delay.
+  // The secret has 128 bits that no client can predict, so guesses need no delay.
   if (!relay_.pools.plan().drill.accepts(arguments[2])) {
     session.closing = true;
     return shared_.replies.refuse(session, "ERR " + std::string(relay::kWrongDrillSecret));

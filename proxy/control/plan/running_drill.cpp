@@ -30,11 +30,10 @@ RunningDrill drill_of(const cluster::Lease& lease) {
 
 std::string lease_text(const RunningDrill& drill) { return common::write_json(drill); }
 
-std::string drill_secret(const cluster::Nonce& nonce, std::string_view cluster_secret) {
+std::string drill_secret(const cluster::Nonce& nonce, std::string_view key) {
   std::string digits = fmt::format("{:016x}{:016x}", nonce.high, nonce.low);
-  if (cluster_secret.empty()) return digits;
-  return wire::sha256_hex(fmt::format("drill {} {}", digits, cluster_secret))
-      .substr(0, digits.size());
+  if (key.empty()) return digits;
+  return wire::sha256_hex(fmt::format("drill {} {}", digits, key)).substr(0, digits.size());
 }
 
 std::vector<KnownProxy> proxies_of(const cluster::ClusterMap& map) {

@@ -39,9 +39,9 @@ RunningDrill drill_of(const cluster::Lease& lease);
 std::string lease_text(const RunningDrill& drill);
 
 /// Returns a drill's secret: 32 hexadecimal digits. Each observer reads the nonce in the map, so
-/// the secret also needs the cluster's. Without `cluster_secret` it is the nonce, as in release
+/// the secret also needs a `key` that only members have. Without one it is the nonce, as in release
 /// 0.3.0.
-std::string drill_secret(const cluster::Nonce& nonce, std::string_view cluster_secret);
+std::string drill_secret(const cluster::Nonce& nonce, std::string_view key);
 
 struct KnownProxy {
   std::string name;

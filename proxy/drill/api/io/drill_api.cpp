@@ -11,6 +11,7 @@
 #include "proxy/admin/drill_routes.h"
 #include "proxy/common/clock.h"
 #include "proxy/member/random.h"
+#include "proxy/peer/voter_key.h"
 
 namespace quorate::drill {
 
@@ -26,6 +27,13 @@ constexpr base::Duration kAboutToEnd = std::chrono::seconds(1);
 constexpr base::Duration kEndAwaited = std::chrono::seconds(2);
 
 std::string api_json(const auto& reply) { return common::write_json(reply) + "\n"; }
+
+/// An observer can test guesses of `cluster_secret` against the hash in the map, so each is slow.
+std::string secret_of(const cluster::Nonce& nonce, std::string_view cluster_secret) {
+  return control::drill_secret(
+      nonce,
+      cluster_secret.empty() ? "" : peer::key_text(peer::voters_private_key(cluster_secret)));
+}
 
 std::string drill_has_begun(uint64_t number, const std::string& secret, int64_t began_ms) {
   return api_json(DrillBegun{.number = number, .secret = secret, .began_ms = began_ms});
@@ -184,7 +192,7 @@ std::optional<DrillApi::Reply> DrillApi::reply_to_begin(const Waiting& waiting) 
     // The proxy that has begun the drill may be at another step of a rotation.
     for (const std::string& known :
          {settings_.cluster.secret, settings_.cluster.second_secret, std::string()}) {
-      const std::string secret = control::drill_secret(running->nonce, known);
+      const std::string secret = secret_of(running->nonce, known);
       if (wire::sha256_hex(secret) == running->secret_hash)
         return Reply{200, drill_has_begun(running->number, secret, running->began_ms)};
     }
@@ -226,8 +234,7 @@ void DrillApi::propose(uint64_t id, base::Instant now) {
     waiting.began_ms = agent_.faults().cluster_ms();
     if (request.kind == RequestKind::kBegin) {
       const bool is_derived = topology_.map().cluster_version >= 4;
-      waiting.secret =
-          control::drill_secret(waiting.nonce, is_derived ? settings_.cluster.secret : "");
+      waiting.secret = secret_of(waiting.nonce, is_derived ? settings_.cluster.secret : "");
       const std::string hash = is_derived ? wire::sha256_hex(waiting.secret) : "";
       const std::string text = control::lease_text({.title = request.title,
                                                     .by = request.by,
