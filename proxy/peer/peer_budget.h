@@ -35,10 +35,14 @@ class PeerBudget {
     std::map<uint64_t, size_t> bytes;
     size_t sum = 0;
   };
+  Holders& holders_of_restricted(uint64_t connection);
+  /// Returns the bytes that the connection held.
+  size_t release(uint64_t connection);
+
   Holders members_;
-  Holders restricted_;
+  std::map<std::string, Holders> restricted_;  ///< by credential; before admit(), by the empty name
+  size_t restricted_sum_ = 0;
   std::map<uint64_t, std::string> credentials_;  ///< by connection
-  std::map<std::string, size_t> connections_;    ///< by credential
 };
 
 }  // namespace quorate::peer
