@@ -47,7 +47,9 @@ void CheckQueue::on_copy_ended() {
 void CheckQueue::on_operation_finished(const Operation& operation) {
   --under_way_;
   const size_t state = operation.proposal.is_state_known ? operation.state.payload.size() : 0;
-  expected_state_ = std::max(state, expected_state_ / 8 * 7);
+  // A check may have failed because its state did not fit into the memory.
+  if (operation.check.in_sync != 0) expected_state_ = expected_state_ / 8 * 7;
+  expected_state_ = std::max(state, expected_state_);
   const uint16_t slot = operation.key->slot;
   const ReplicaSet set(context_.table(), slot);
   if (operation.check.in_sync != 0 || !mutated(Mutation::kMoveEndsThoughKeyFailed)) {
