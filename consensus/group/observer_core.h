@@ -143,7 +143,7 @@ class ObserverCore {
   Duration leaderless_timeout_{};     ///< on this connection
   bool has_excused_silence_ = false;  ///< since the last message
   bool heard_anything_ = false;       ///< on this connection
-  size_t tries_ = 0;                  ///< attempts since a voter last replied
+  size_t tries_ = 0;                  ///< attempts since a voter last brought the map up to date
   Instant next_try_{};
   Instant heard_{};  ///< the time of the last message, or the start of the attempt to connect
   Instant led_{};    ///< the last time that the voter knew a leader

@@ -344,6 +344,7 @@ void ObserverCore::check_whether_behind() {
   if (hears && !stays_behind && !is_voter_set_back_ && has_map_ && outdated_.empty() &&
       map_.index >= voters_index_) {
     tries_ = 0;
+    leaderless_timeout_ = options_.leaderless_timeout;
     behind_since_ = base::kNever;
   } else if (behind_since_ == base::kNever) {
     behind_since_ = now_;

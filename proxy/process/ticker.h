@@ -2,9 +2,9 @@
 //
 // A fleet may have thousands of observers, and the ticks are most of their CPU time. So an observer
 // ticks that often only after hurry(), and otherwise three times a second. An *idle* one ticks once
-// a second: it has had no command, blocked client or subscriber for a minute. Errors that go on
-// bring no more ticks than their beginning, so that the sidecars of a host do not prolong its
-// overload.
+// a second: it has had no command, blocked client or subscriber for a minute. With traffic,
+// only the first of a series of errors brings frequent ticks, so that the sidecars of a host do not
+// prolong its overload.
 #pragma once
 
 #include <uv.h>

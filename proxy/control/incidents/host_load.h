@@ -27,7 +27,7 @@ class HostLoad {
   static constexpr base::Duration kLateMean = std::chrono::milliseconds(1);
   static constexpr base::Duration kMaxDelay = std::chrono::milliseconds(50);
   static constexpr double kMaxThreadsPerCore = 8;
-  static constexpr int kMaxScore = 50;
+  static constexpr int kMaxScore = 50;  // in ticks: 5 s at a member, and longer at an observer
 
   base::Duration mean_delay_{};
   int score_ = 0;

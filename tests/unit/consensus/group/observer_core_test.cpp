@@ -175,6 +175,34 @@ TEST_CASE("an observer that finds every voter silent waits longer, and so reconn
   CHECK(std::ranges::max(silences) < 2s);
 }
 
+TEST_CASE("an observer waits longer for a leader only until a voter has brought it up to date") {
+  for (const bool has_caught_up : {false, true}) {
+    Following observer;
+    ObserverCore& core = observer.core();
+    Instant now = observer.now();
+    const auto leaves_at = [&](const Keepalive& keepalive) {
+      now += 100ms;
+      CHECK(core.on_message(encode(VoterMessage(keepalive)), now));
+      return core.take_output().disconnect;
+    };
+    const Keepalive without_leader{2, 1, {}};
+    while (!leaves_at(without_leader)) {
+    }
+    for (int tries = 0; tries < 3;) {
+      if (tries != 0) core.on_lost(now);
+      do core.on_time(now = std::max(now, core.next_deadline()));
+      while (!core.take_output().connect);
+      ++tries;
+    }
+    core.on_connected({}, {}, now);
+    if (has_caught_up) REQUIRE_FALSE(leaves_at(Keepalive{2, 1, MemberId{1}}));
+    const Instant since = now;
+    while (!leaves_at(without_leader)) {
+    }
+    CHECK((now - since == 2s) == has_caught_up);
+  }
+}
+
 TEST_CASE("bytes that are no message end the connection to the voter") {
   Following observer;
   CHECK_FALSE(observer.core().on_message("?", observer.now()));
