@@ -7,6 +7,11 @@
 
 namespace quorate::control {
 
+bool ProxyWait::goes_on(size_t older, base::Instant now) {
+  if (older < std::exchange(older_, older)) last_progress_ = now;
+  return older > 0 && now < deadline_ && now < last_progress_ + grace_;
+}
+
 void renew_guard(std::string expected, const ring::PlacementSpec* placement,
                  const std::function<std::string(const std::string&)>& exchange) {
   const auto renewed = [placement](const std::string& code) {

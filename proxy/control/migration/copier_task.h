@@ -48,6 +48,7 @@ struct CopierTask {
   CopierStep step{};
   uint64_t epoch = 0;
   base::Duration timeout{};  ///< of the steps that wait
+  base::Duration grace{};    ///< kAwaitProxies ends earlier if no connection has paused for so long
   /// kConnect: the nodes that take part, and their servers. Later tasks leave out all other nodes.
   std::map<size_t, cluster::BackendSerial> servers{};
   /// kAwaitReplicas, by node. From then on, kAwaitProxies includes these replicas.
@@ -72,6 +73,24 @@ struct CopierResult {
   std::string client_data{};                ///< belongs to `text`; see base::Problem
   std::map<size_t, uint64_t> epochs{};      ///< kConnect, by node: what kWriteEpoch has left, or 0
   cluster::Persistence persistence = cluster::Persistence::kUnknown;  ///< kSave, if it is done
+};
+
+/// Decides when kAwaitProxies gives up. A large fleet takes longer to pause than any one proxy. So
+/// the wait goes on while connections still pause, and a frozen proxy costs only the grace period.
+class ProxyWait {
+ public:
+  ProxyWait(const CopierTask& task, base::Instant now)
+      : grace_(task.grace), deadline_(now + task.timeout), last_progress_(now) {}
+
+  /// `older` is the number of connections with an older epoch that a server has now. The caller
+  /// asks one server until that is 0, and then the next. Returns true if it must ask again.
+  bool goes_on(size_t older, base::Instant now);
+
+ private:
+  base::Duration grace_;
+  base::Instant deadline_;
+  base::Instant last_progress_;
+  size_t older_ = 0;
 };
 
 /// The keys that a copier has handled so far.

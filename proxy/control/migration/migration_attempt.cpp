@@ -17,8 +17,7 @@ using cluster::MigrationMutation;
 using cluster::MigrationState;
 using cluster::mutated;
 
-/// Proxies get this time to pause by themselves, or a fifth of the longest pause if that is more.
-/// They never get more than half of the longest pause.
+/// The grace period of a ProxyWait, unless a fifth of the longest pause is more.
 constexpr std::chrono::milliseconds kProxyGrace{100};
 /// A further round would not make the pause noticeably shorter.
 constexpr std::chrono::milliseconds kShortRound{5};
@@ -304,7 +303,8 @@ CopierTask MigrationAttempt::task_for(CopierStep step, const cluster::ClusterMap
   task_began_ = now;
   CopierTask task{.step = step, .epoch = epoch_, .is_paused = state_ == MigrationState::kPaused};
   if (step == CopierStep::kAwaitProxies) {
-    task.timeout = std::min(std::max<base::Duration>(kProxyGrace, max_pause_ / 5), max_pause_ / 2);
+    task.grace = std::max<base::Duration>(kProxyGrace, max_pause_ / 5);
+    task.timeout = max_pause_ / 2;
   }
   if (step == CopierStep::kCopyChanges && task.is_paused)
     task.timeout = paused_at_ + max_pause_ - now;

@@ -32,6 +32,7 @@ void Copier::start(control::CopierTask task,
   on_result_ = std::move(on_result);
   result_ = {};
   deadline_ = site_.scheduler.now() + task_.timeout;
+  proxy_wait_.emplace(task_, site_.scheduler.now());
   if (task_.step == CopierStep::kCleanUp) site_.on_cleanup();
   switch (task_.step) {
     case CopierStep::kConnect:
@@ -158,9 +159,13 @@ Duration Copier::execute(const Request& request, Connection& connection) {
     case Command::kListProxies:
       listed_ = redis::connections_before(process.client_list(), redis::kWorkerName, fence_name_,
                                           task_.epoch);
-      if (listed_.empty()) break;
-      if (task_.step == CopierStep::kAwaitProxies) return poll_again(request, "a proxy is late");
-      requests_.push_front({Command::kKillProxies, request.server});
+      if (task_.step == CopierStep::kAwaitProxies) {
+        if (proxy_wait_->goes_on(listed_.size(), site_.scheduler.now()))
+          return poll_again(request, "a proxy is late");
+        if (!listed_.empty()) finish(End::kNotYet, "a proxy is late");
+      } else if (!listed_.empty()) {
+        requests_.push_front({Command::kKillProxies, request.server});
+      }
       break;
     case Command::kKillCopiers:
       site_.scheduler.counts[kKilledCopiers] += process.kill_clients(listed_);

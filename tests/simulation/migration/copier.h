@@ -93,6 +93,7 @@ class Copier {
 
   control::CopierTask task_;
   Instant deadline_{};
+  std::optional<control::ProxyWait> proxy_wait_;
   std::deque<Request> requests_;
   control::CopierResult result_;
   std::function<void(const control::CopierResult&)> on_result_;

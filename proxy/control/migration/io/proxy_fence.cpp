@@ -38,20 +38,31 @@ void ProxyFence::raise(uint64_t epoch) {
   for (auto& [index, node] : nodes_) raise_migration_fence(node.keyspace(), pool_, epoch);
 }
 
+void ProxyFence::sleep(base::Instant began) const {
+  idle_();
+  // CLIENT LIST costs a server with a large fleet milliseconds, which the proxies' commands need.
+  const base::Duration waited = common::monotonic_now() - began;
+  std::this_thread::sleep_for(std::max<base::Duration>(std::chrono::milliseconds(1), waited / 8));
+}
+
 bool ProxyFence::poll(base::Instant deadline, const std::function<bool()>& is_done) const {
+  const base::Instant began = common::monotonic_now();
   while (!is_done()) {
     if (common::monotonic_now() >= deadline) return false;
-    idle_();
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    sleep(began);
   }
   return true;
 }
 
 CopierResult ProxyFence::await_proxies(const CopierTask& task) {
-  const base::Instant deadline = common::monotonic_now() + task.timeout;
+  const base::Instant began = common::monotonic_now();
+  ProxyWait wait(task, began);
   const auto have_paused = [&](keys::Keyspace& server) {
-    return poll(deadline,
-                [&] { return older_at(server, redis::kWorkerName, pool_, task.epoch).empty(); });
+    while (true) {
+      const size_t older = older_at(server, redis::kWorkerName, pool_, task.epoch).size();
+      if (!wait.goes_on(older, common::monotonic_now())) return older == 0;
+      sleep(began);
+    }
   };
   for (auto& [index, node] : nodes_) {
     if (!have_paused(node.keyspace())) return {CopierResult::End::kNotYet};
