@@ -1,10 +1,10 @@
 """`make bench NAME=sidecars`: what a fleet of sidecars costs its servers and its voters, beside as many twemproxies.
 
-    sidecars --build build                 everything; writes bench/results/sidecars.md (30 minutes)
+    sidecars --build build                 everything; writes bench/results/sidecars.md (25 minutes)
     sidecars --build build --mode quick    up to 10 sidecars, into BUILD/bench-results
     sidecars --build build jobs waiters    repeats these parts and keeps the other results
 
-QUORATE_REFERENCE may name an older program. Each part then measures that program, too.
+QUORATE_REFERENCE may name an older program. Each part then measures that program, too: 40 minutes.
 Everything runs on loopback of this machine, and ends with this program. The machine should be quiet:
 the dials of a failover are the failed connects that its kernel counts.
 """
@@ -30,6 +30,7 @@ def main():
     resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
     sizes = (1, 10, 100, 200) if run.full else (1, 10)
     seconds = 20 if run.full else 4
+    period = 30 if run.full else 4  # has one round of a `quorum` pool's ownership check
 
     def of_each(measure, *arguments):
         return lambda: {name: measure(program, *arguments) for name, program in PROGRAMS.items()}
@@ -38,9 +39,9 @@ def main():
         {
             "standing": lambda: standing_cost.side_by_side(sizes, seconds),
             "lent": of_each(standing_cost.lent_connections),
-            "churn": of_each(standing_cost.pod_churn, sizes[:3][-1], seconds),
+            "churn": of_each(standing_cost.pod_churn, sizes[:3][-1], period),
             "jobs": of_each(jobs.in_all, sizes[:3], seconds),
-            "waiters": of_each(jobs.in_quorum, 50 if run.full else 10, seconds),
+            "waiters": of_each(jobs.in_quorum, 50 if run.full else 10, period),
             "operations": of_each(operations.measure, sizes[-1]),
             "largest": lambda: operations.measure(PROGRAMS["new"], 500 if run.full else 20),
             "simulated": lambda: simulated.measure(

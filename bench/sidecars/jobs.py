@@ -77,4 +77,6 @@ def in_all(program, sizes, seconds):
 
 def in_quorum(program, size, seconds):
     with fleet_of(program, "quorum") as fleet:
+        fleet.grow(size)
+        time.sleep(seconds)  # the ownership check runs more often at first
         return [_measure(fleet, size, seconds)]

@@ -112,7 +112,13 @@ def jobs(values):
 
 
 def waiters(values):
-    return ["## A job queue in `quorum`", "", "The load is the same, with three servers.", "", *_queue(values)]
+    return [
+        "## A job queue in `quorum`",
+        "",
+        "The load is the same, with three servers. Most commands without workers come from the voters, which check the owner of each slot every 30 s.",
+        "",
+        *_queue(values),
+    ]
 
 
 def _operations(fleets):

@@ -67,7 +67,7 @@ def pod_churn(program, size, seconds):
     """Returns what one pod that comes and goes costs the others of a `quorum` pool, above their idle cost."""
     with fleet_of(program, "quorum") as fleet:
         fleet.grow(size)
-        time.sleep(seconds)
+        time.sleep(seconds + 10)  # the ownership check runs more often at first
         idle = fleet.idle_rates(seconds)
         meter = Meter(fleet)
         for _ in range(PODS):
@@ -76,6 +76,7 @@ def pod_churn(program, size, seconds):
             time.sleep(0.3)
             pod.end()
             time.sleep(0.3)
+        time.sleep(max(0, meter.began + seconds - time.monotonic()))
         busy = meter.rates()
         return {
             "sidecars": size,
