@@ -305,6 +305,8 @@ CopierTask MigrationAttempt::task_for(CopierStep step, const cluster::ClusterMap
   if (step == CopierStep::kAwaitProxies) {
     task.grace = std::max<base::Duration>(kProxyGrace, max_pause_ / 5);
     task.timeout = max_pause_ / 2;
+    // The wait for a large fleet may be why the last pause had no time for its cutover.
+    if (failed_pauses_ > 0) task.timeout = std::min(task.timeout, task.grace);
   }
   if (step == CopierStep::kCopyChanges && task.is_paused)
     task.timeout = paused_at_ + max_pause_ - now;

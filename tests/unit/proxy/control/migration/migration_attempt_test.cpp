@@ -109,6 +109,27 @@ TEST_CASE("no cutover follows a last round that lacks a large key, and the probl
   CHECK(attempt.client_data().empty());
 }
 
+TEST_CASE("only the first pause gives a fleet more than the grace period") {
+  WeakTargetScene scene;
+  control::MigrationAttempt attempt(scene.map, pool_in(scene.map), kRunner, scene.progress);
+  std::vector<base::Duration> timeouts;
+  for (int steps = 0; timeouts.size() < 2; ++steps) {
+    REQUIRE(steps < 10'000);
+    scene.now += std::chrono::milliseconds(10);
+    const auto output = attempt.advance(scene.map, pool_in(scene.map), scene.now);
+    if (output.proposal) attempt.on_outcome(group::Done{.epoch = attempt.epoch()}, scene.now);
+    if (!output.task) continue;
+    if (output.task->step == control::CopierStep::kAwaitProxies)
+      timeouts.push_back(output.task->timeout);
+    using enum control::CopierResult::End;
+    const bool is_last_round =
+        output.task->step == control::CopierStep::kCopyChanges && output.task->is_paused;
+    attempt.on_result({.end = is_last_round ? kNotYet : kDone}, scene.now);
+  }
+  CHECK(timeouts[0] == std::chrono::milliseconds(250));
+  CHECK(timeouts[1] == std::chrono::milliseconds(100));
+}
+
 TEST_CASE("the pause waits for the end of a switchover") {
   WeakTargetScene scene;
   BackendSerial& failover_target = scene.map.pools.at(kPool).shards.front().failover_target;
