@@ -271,8 +271,12 @@ struct Format {
   }
   static void fields(auto& io, Is<ReadyBackend> auto& m) {
     io(m.backend, m.cause, m.agreeing_voters);
+    if (io.version() >= 4) io(m.is_restricted);
   }
-  static void fields(auto& io, Is<DrainBackend> auto& m) { io(m.backend, m.force); }
+  static void fields(auto& io, Is<DrainBackend> auto& m) {
+    io(m.backend, m.force);
+    if (io.version() >= 4) io(m.is_restricted);
+  }
   static void fields(auto& io, Is<RemoveBackend> auto& m) { io(m.backend); }
   static void fields(auto& io, Is<NoteIdentity> auto& m) {
     io(m.backend, m.expected_run_id, m.run_id);

@@ -13,9 +13,9 @@ using steps::OneOf;
 
 /// The kinds of release 0.1.0, except those with a function below. This list never grows.
 template <OneOf<FoundCluster, AddMember, DescribeMember, RemoveMember, EndSession, RemovePool,
-                EjectBackend, ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity, AdmitBackend,
-                SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease, Recover,
-                BeginMove, EndMove, DismissBackend>
+                EjectBackend, RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner,
+                RaiseSlotConfiguration, TakeLease, RenewLease, EndLease, Recover, BeginMove,
+                EndMove, DismissBackend>
               Kind>
 ClusterVersion version_needed(const Kind&) {
   return kFirstClusterVersion;
@@ -104,6 +104,11 @@ ClusterVersion version_needed(const BackendSpec& backend) {
 
 ClusterVersion version_needed(const AddBackend& change) {
   return change.replaces != BackendSerial{} ? 4 : version_needed(change.spec);
+}
+
+template <OneOf<ReadyBackend, DrainBackend> Kind>
+ClusterVersion version_needed(const Kind& change) {
+  return change.is_restricted ? 4 : kFirstClusterVersion;
 }
 
 ClusterVersion version_needed(const OpenSession& change) {

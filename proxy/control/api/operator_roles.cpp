@@ -58,4 +58,10 @@ NeededRole role_needed_for(std::string_view method, std::string_view route, cons
   return {OperatorRole::kAll};
 }
 
+std::string as_restricted(const std::string& body) {
+  OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
+  request.is_restricted = true;
+  return common::write_json(request);
+}
+
 }  // namespace quorate::control

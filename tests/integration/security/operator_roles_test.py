@@ -212,6 +212,24 @@ class Drains(RolesTest):
                 self.assertEqual((status, words in text), (403, True), text)
         self.assertEqual((self.voter.state(self.replica), self.voter.state(plain[0], "plain")), ("ejected", "up"))
 
+    def test_it_ends_no_ejection_through_a_proxy_with_an_older_map(self):
+        (self.servers,) = self.shard_servers(copies=3)
+        voters = self.found_with_shards([self.servers], names="abc")
+        self.voter, replica = self.leader(voters), self.servers[1].address
+        late = next(one for one in voters if one is not self.voter)
+        self.wait_for_copies(late, [self.servers])
+        connection = http.client.HTTPConnection(late.admin, timeout=30 * TIME_FACTOR)
+        self.addCleanup(connection.close)
+        connection.request("GET", "/livez")
+        connection.getresponse().read()
+        late.proxy.freeze()
+        body = json.dumps({"do": "backend drain", "name": replica})
+        connection.request("POST", "/api/v1/change", body, {"Authorization": self.bearer("drain")})
+        self.assertEqual(self.change("all", "backend eject", name=replica)[0], 200)
+        late.proxy.thaw()
+        self.assertNotEqual(connection.getresponse().status, 200)
+        self.assertEqual(self.voter.state(replica), "ejected")
+
 
 class Credentials(RolesTest):
     def test_a_certificate_has_its_role_and_does_not_replace_a_token(self):

@@ -85,6 +85,19 @@ TEST_CASE("a second drain counts the first one, although its server is still in 
   }
 }
 
+TEST_CASE("a restricted drain or ready ends no ejection") {
+  OneShard one(3);
+  one.set_in_sync("abc");
+  const BackendSerial server = one.server('c').backend;
+  const DrainBackend drain{.backend = server, .is_restricted = true};
+  const ReadyBackend ready{.backend = server, .cause = Cause::kOperator, .is_restricted = true};
+  done(one.map, drain);
+  done(one.map, ready);
+  done(one.map, EjectBackend{server, Cause::kOperatorForced});
+  check_refused(one.map, drain, "is ejected");
+  check_refused(one.map, ready, "is ejected");
+}
+
 TEST_CASE("a replacement changes min_copies neither in a pair nor in a shard of three") {
   for (const uint32_t servers : {2U, 3U}) {
     OneShard one(servers);
