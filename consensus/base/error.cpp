@@ -59,6 +59,7 @@ constexpr auto kWordsOfKinds = [] {
 
       {kRefusedByPeer, "*refused: {}"},
       {kSecretsDiffer, "*the cluster secrets differ, or one side has none*"},
+      {kObserverSecretDiffers, "*observer_secret differs, or the voter has none*"},
       {kTooOld, "{} is too old for this cluster*"},
       {kLostItsDisk, "*member {} has lost its disk: {}"},
       {kOldObserver, "observer {}"},

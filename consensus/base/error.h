@@ -57,6 +57,7 @@ enum class ErrorKind : uint8_t {
   // Refusals between proxies.
   kRefusedByPeer,
   kSecretsDiffer,
+  kObserverSecretDiffers,
   kTooOld,
   kLostItsDisk,  ///< the refused proxy was a member before
   kOldObserver,  ///< the cluster version waits for it

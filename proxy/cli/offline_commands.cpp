@@ -93,7 +93,7 @@ int run_voter_key(const std::string& config_file, std::ostream& out, std::ostrea
     return peer::key_text(peer::public_key_of(peer::voters_private_key(one)));
   };
   const std::string& second = settings->cluster.second_secret;
-  out << key_of(secret) << (second.empty() ? "" : " " + key_of(second)) << "\n";
+  out << key_of(secret) << (second.empty() || second == secret ? "" : " " + key_of(second)) << "\n";
   return kExitOk;
 }
 

@@ -174,7 +174,7 @@ void Connection::on_proof(std::string_view payload, base::Instant now) {
   if (!restricted_) {
     refuse(base::text_of(base::ErrorKind::kSecretsDiffer), now);
   } else if (side_ == Side::kListener) {
-    refuse("observer_secret differs, or the voter has none", now);
+    refuse(base::text_of(base::ErrorKind::kObserverSecretDiffers), now);
   } else {
     end("has not proved the voter key: the peer is not a voter, or the voters have a new secret");
   }

@@ -270,15 +270,20 @@ Finding lost_quorum(const Situation& situation) {
         base::format_duration_ms(elapsed_ms(condition.leader_seen_ms, situation.now_ms)) + " old");
   }
   incident.advice = "start the voters again, or repair the network";
-  const auto is_about_certificate = [](const std::string& detail) {
-    return base::tells_of(detail, base::ErrorKind::kCertificate);
+  const auto has_detail = [&incident](base::ErrorKind kind) {
+    return std::ranges::any_of(
+        incident.details, [kind](const std::string& one) { return base::tells_of(one, kind); });
   };
   const auto is_running = [&](const auto& unreached) {
     const cluster::Member* member = situation.map.find_member(unreached.first);
     return member != nullptr && condition.connectivity.find(member->id) != nullptr;
   };
-  if (std::ranges::any_of(incident.details, is_about_certificate)) {
+  if (has_detail(base::ErrorKind::kCertificate)) {
     incident.advice = "correct the certificates or the ca of [cluster] tls, then";
+    incident.command = "quorate reload" + situation.admin_option;
+  } else if (has_detail(base::ErrorKind::kObserverSecretDiffers)) {
+    incident.advice =
+        "set observer_secret to the secret of a credential that the voters have, then";
     incident.command = "quorate reload" + situation.admin_option;
   } else if (condition.problem &&
              base::tells_of(condition.problem->text,

@@ -222,6 +222,12 @@ class Expulsion(CredentialTest):
         self.reload(voter, credentials={})
         wait_until(voter.has_newest_version, "the version to rise", 30)
 
+    def test_an_expelled_sidecar_says_what_it_needs(self):
+        (voter,) = self.voters()
+        sidecar = self.sidecar("s", [voter], BLOG)
+        self.reload(voter, credentials={"shop": credentials()["shop"]})
+        wait_until(lambda: "set observer_secret to" in sidecar.cli("status").stdout, "the advice")
+
     def test_observer_secret_can_be_removed_too(self):
         (voter,) = self.voters(observer_secret=OBSERVER_SECRET)
         peer = self.hostile_session(voter, OBSERVER_SECRET)

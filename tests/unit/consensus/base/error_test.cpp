@@ -38,6 +38,7 @@ const std::map<ErrorKind, std::string_view> kTextsOfKinds = {
     {kCannotJoin, "this member has no data, and cannot join yet: no leader"},
     {kRefusedByPeer, "refused: the member has stopped"},
     {kSecretsDiffer, "refused: the cluster secrets differ, or one side has none"},
+    {kObserverSecretDiffers, "refused: observer_secret differs, or the voter has none"},
     {kTooOld, "quorate 0.3.0 is too old for this cluster, which uses cluster version 4"},
     {kLostItsDisk, "refused: member b has lost its disk: remove it from the cluster"},
     {kOldObserver, "observer o1 (quorate 0.3.0)"},
