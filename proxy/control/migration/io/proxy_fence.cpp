@@ -38,18 +38,15 @@ void ProxyFence::raise(uint64_t epoch) {
   for (auto& [index, node] : nodes_) raise_migration_fence(node.keyspace(), pool_, epoch);
 }
 
-void ProxyFence::sleep(base::Instant began) const {
+void ProxyFence::sleep(base::Duration length) const {
   idle_();
-  // CLIENT LIST costs a server with a large fleet milliseconds, which the proxies' commands need.
-  const base::Duration waited = common::monotonic_now() - began;
-  std::this_thread::sleep_for(std::max<base::Duration>(std::chrono::milliseconds(1), waited / 8));
+  std::this_thread::sleep_for(std::max<base::Duration>(std::chrono::milliseconds(1), length));
 }
 
 bool ProxyFence::poll(base::Instant deadline, const std::function<bool()>& is_done) const {
-  const base::Instant began = common::monotonic_now();
   while (!is_done()) {
     if (common::monotonic_now() >= deadline) return false;
-    sleep(began);
+    sleep({});
   }
   return true;
 }
@@ -60,8 +57,10 @@ CopierResult ProxyFence::await_proxies(const CopierTask& task) {
   const auto have_paused = [&](keys::Keyspace& server) {
     while (true) {
       const size_t older = older_at(server, redis::kWorkerName, pool_, task.epoch).size();
-      if (!wait.goes_on(older, common::monotonic_now())) return older == 0;
-      sleep(began);
+      const base::Instant now = common::monotonic_now();
+      if (!wait.goes_on(older, now)) return older == 0;
+      // CLIENT LIST takes milliseconds at a server with a large fleet, and delays the proxies.
+      sleep(std::min((now - began) / 8, began + task.timeout - now));
     }
   };
   for (auto& [index, node] : nodes_) {

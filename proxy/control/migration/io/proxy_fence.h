@@ -40,8 +40,8 @@ class ProxyFence {
   keys::Keyspace& replica(cluster::BackendSerial serial);
 
  private:
-  /// Sleeps between two polls of a wait that has begun at `began`.
-  void sleep(base::Instant began) const;
+  /// Sleeps between two polls, for at least a millisecond.
+  void sleep(base::Duration length) const;
   /// Calls `is_done` until it returns true, or `deadline` has passed. Returns its last result.
   bool poll(base::Instant deadline, const std::function<bool()>& is_done) const;
 
