@@ -3,7 +3,7 @@
 set(root ${PROJECT_SOURCE_DIR})
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${root}/consensus/cluster/*.cpp
      ${root}/tests/simulation/migration/*.cpp)
-foreach(part attempt cache_attempt migration_attempt migration_routes migration_runner)
+foreach(part attempt cache_attempt copier_task migration_attempt migration_routes migration_runner)
   list(APPEND sources ${root}/proxy/control/migration/${part}.cpp)
 endforeach()
 quorate_test_program(migration_simulation_mutant ${sources} ${root}/consensus/raft/configuration.cpp
