@@ -265,10 +265,8 @@ Inspection inspect_memcached(const config::BackendSettings& backend, base::Durat
   Inspection inspection =
       backend.user.empty() ? inspect_text(server) : inspect_binary(server, backend);
   // A server with an auth file is silent, or takes a byte of the login for the end of a line.
-  if (!backend.user.empty() && !inspection.problem.empty() &&
-      wants_text_login(backend.address, timeout)) {
+  if (!backend.user.empty() && !server.ok() && wants_text_login(backend.address, timeout))
     inspection = inspect_with_text_login(backend, timeout);
-  }
   inspection.peer = server.peer();
   return inspection;
 }

@@ -136,9 +136,13 @@ FakeSaslMemcached::FakeSaslMemcached(std::string socket, std::string credentials
   REQUIRE(::bind(listener_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0);
   REQUIRE(::listen(listener_, 8) == 0);
   thread_ = std::thread([this] {
+    std::vector<std::jthread> clients;
     for (int client = 0; (client = ::accept(listener_, nullptr, nullptr)) >= 0;) {
-      serve(client);
-      ::close(client);
+      ++connections_;
+      clients.emplace_back([this, client] {
+        serve(client);
+        ::close(client);
+      });
     }
   });
 }

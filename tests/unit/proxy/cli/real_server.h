@@ -5,6 +5,7 @@
 
 #include <sys/types.h>
 
+#include <atomic>
 #include <filesystem>
 #include <string>
 #include <thread>
@@ -65,8 +66,8 @@ RealServer start_redis(const TemporaryFolder& folder, const std::string& name,
                        const std::vector<std::string>& options = {});
 RealServer start_memcached(const TemporaryFolder& folder, const std::string& name);
 
-/// A fake memcached that answers SASL PLAIN and version in the binary protocol, one client at a
-/// time. A real server would need a user database and a plug-in.
+/// A fake memcached that answers SASL PLAIN and version in the binary protocol. A real server
+/// would need a user database and a plug-in. Like a real one, it serves its clients concurrently.
 class FakeSaslMemcached {
  public:
   /// `credentials` has the form of SASL PLAIN: NUL, user, NUL, password.
@@ -76,6 +77,8 @@ class FakeSaslMemcached {
   FakeSaslMemcached& operator=(const FakeSaslMemcached&) = delete;
 
   const std::string& socket() const { return socket_; }
+  /// Returns how many connections it has accepted.
+  int connections() const { return connections_; }
 
  private:
   void serve(int client) const;
@@ -83,6 +86,7 @@ class FakeSaslMemcached {
   std::string socket_;
   std::string credentials_;
   int listener_ = -1;
+  std::atomic<int> connections_ = 0;
   std::thread thread_;
 };
 

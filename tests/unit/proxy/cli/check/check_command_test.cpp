@@ -7,6 +7,8 @@
 #include <chrono>
 #include <sstream>
 
+#include "proxy/config/address.h"
+#include "proxy/control/inspection/io/inspect_backend.h"
 #include "tests/unit/proxy/cli/real_server.h"
 
 namespace quorate::cli::testing {
@@ -226,6 +228,18 @@ TEST_CASE("online, memcached is asked for SASL PLAIN when there is a user") {
   CHECK_MESSAGE(says(outcome.out, "right", "ok"), outcome.out);
   CHECK(outcome.out.find("\t1.6.18\t") != std::string::npos);
   CHECK_MESSAGE(says(outcome.out, "wrong", "SASL: user or password refused"), outcome.out);
+}
+
+TEST_CASE("online, a memcached that has refused a SASL login is not asked for a text login") {
+  const TemporaryFolder folder;
+  const FakeSaslMemcached fake(folder.path("sasl"), std::string("\0app\0hunter2", 12));
+  const config::BackendSettings backend{
+      .address = config::parse_address("unix:" + fake.socket()).value(),
+      .user = "app",
+      .password = "x"};
+  const control::Inspection found = control::inspect_memcached(backend, std::chrono::seconds(10));
+  CHECK(found.problem == "SASL: user or password refused");
+  CHECK(fake.connections() == 1);
 }
 
 TEST_CASE("online, an address from outside is not shown") {
