@@ -1,5 +1,6 @@
 #include "proxy/control/migration/copier_task.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "backends/redis/placement_guard.h"
@@ -10,6 +11,10 @@ namespace quorate::control {
 bool ProxyWait::goes_on(size_t older, base::Instant now) {
   if (older < std::exchange(older_, older)) last_progress_ = now;
   return older > 0 && now < deadline_ && now < last_progress_ + grace_;
+}
+
+base::Duration ProxyWait::interval(base::Instant now) const {
+  return std::min((now - began_) / 8, deadline_ - now);
 }
 
 void renew_guard(std::string expected, const ring::PlacementSpec* placement,

@@ -80,14 +80,18 @@ struct CopierResult {
 class ProxyWait {
  public:
   ProxyWait(const CopierTask& task, base::Instant now)
-      : grace_(task.grace), deadline_(now + task.timeout), last_progress_(now) {}
+      : grace_(task.grace), began_(now), deadline_(now + task.timeout), last_progress_(now) {}
 
   /// `older` is the number of connections with an older epoch that a server has now. The caller
   /// asks one server until that is 0, and then the next. Returns true if it must ask again.
   bool goes_on(size_t older, base::Instant now);
+  /// Returns how long the caller waits before it asks again. The interval grows, because CLIENT
+  /// LIST takes milliseconds at a server with a large fleet, and delays the proxies.
+  base::Duration interval(base::Instant now) const;
 
  private:
   base::Duration grace_;
+  base::Instant began_;
   base::Instant deadline_;
   base::Instant last_progress_;
   size_t older_ = 0;

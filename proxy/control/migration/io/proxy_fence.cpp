@@ -52,15 +52,13 @@ bool ProxyFence::poll(base::Instant deadline, const std::function<bool()>& is_do
 }
 
 CopierResult ProxyFence::await_proxies(const CopierTask& task) {
-  const base::Instant began = common::monotonic_now();
-  ProxyWait wait(task, began);
+  ProxyWait wait(task, common::monotonic_now());
   const auto have_paused = [&](keys::Keyspace& server) {
     while (true) {
       const size_t older = older_at(server, redis::kWorkerName, pool_, task.epoch).size();
       const base::Instant now = common::monotonic_now();
       if (!wait.goes_on(older, now)) return older == 0;
-      // CLIENT LIST takes milliseconds at a server with a large fleet, and delays the proxies.
-      sleep(std::min((now - began) / 8, began + task.timeout - now));
+      sleep(wait.interval(now));
     }
   };
   for (auto& [index, node] : nodes_) {

@@ -37,5 +37,12 @@ TEST_CASE("a frozen proxy does not get a new grace period at each server") {
   CHECK_FALSE(wait.goes_on(1, kStart + 111ms));
 }
 
+TEST_CASE("the interval between two polls grows with the wait, and ends at the deadline") {
+  const ProxyWait wait(kTask, kStart);
+  CHECK(wait.interval(kStart + 8ms) == 1ms);
+  CHECK(wait.interval(kStart + 160ms) == 20ms);
+  CHECK(wait.interval(kStart + 245ms) == 5ms);
+}
+
 }  // namespace
 }  // namespace quorate::control
