@@ -108,13 +108,13 @@ struct ReadyBackend {
   BackendSerial backend{};
   Cause cause{};
   std::vector<MemberId> agreeing_voters;  ///< the voters that saw the backend reply, ascending
-  bool is_restricted = false;             ///< as in DrainBackend
+  bool by_drain_role = false;             ///< as in DrainBackend
 };
 struct DrainBackend {
   BackendSerial backend{};
   bool force = false;  ///< overrides min_up
   /// An operator with the role drain has asked: refused if it would end an ejection, or move keys.
-  bool is_restricted = false;
+  bool by_drain_role = false;
 };
 /// Marks a draining, joining or ejected backend as removed. Deletes an already removed backend.
 struct RemoveBackend {

@@ -271,11 +271,11 @@ struct Format {
   }
   static void fields(auto& io, Is<ReadyBackend> auto& m) {
     io(m.backend, m.cause, m.agreeing_voters);
-    if (io.version() >= 4) io(m.is_restricted);
+    if (io.version() >= 4) io(m.by_drain_role);
   }
   static void fields(auto& io, Is<DrainBackend> auto& m) {
     io(m.backend, m.force);
-    if (io.version() >= 4) io(m.is_restricted);
+    if (io.version() >= 4) io(m.by_drain_role);
   }
   static void fields(auto& io, Is<RemoveBackend> auto& m) { io(m.backend); }
   static void fields(auto& io, Is<NoteIdentity> auto& m) {

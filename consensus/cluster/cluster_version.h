@@ -54,7 +54,7 @@
 //                     ScriptPattern::user, BusyScripts::is_running
 //                     min_copies of PoolSpec and Shard, Shard::eligible, Pool::predates_min_copies
 //                     AddBackend::replaces, Backend::replaces
-//                     is_restricted of DrainBackend and ReadyBackend
+//                     by_drain_role of DrainBackend and ReadyBackend
 //                     idle observers: group::SetInterval, Options::observer_session_timeout
 //                     PlacementSpec::sharded_prefixes and default_shard
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)

@@ -352,7 +352,8 @@ void handle_post(const Route& route, const admin::Operator& who, const Call& cal
        {"body", request.path == "/api/v1/drills" ? "" : admin::without_logins(request.body)}});
   if (begun->is_of_drill && who.is_named)
     request.body = admin::with_operator(request.body, who.name);
-  if (who.role == config::OperatorRole::kDrain) request.body = control::as_restricted(request.body);
+  if (who.role == config::OperatorRole::kDrain)
+    request.body = control::with_drain_role(request.body);
   const auto respond = [record = *begun, &audit_log = call.audit_log,
                         send = call.respond](HttpResponse response) {
     if (const auto whole = admin::audit_response(record, response)) audit_log.add(*whole);

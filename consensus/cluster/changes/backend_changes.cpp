@@ -126,7 +126,7 @@ Verdict check_copies(const ClusterMap& map, const Backend& backend) {
 }
 
 /// The proxy that has checked the operator's role may have had an older map.
-Verdict check_restricted(const ClusterMap& map, const Backend& backend) {
+Verdict check_drain_role(const ClusterMap& map, const Backend& backend) {
   if (!has_shard_replicas(spec_of(map, backend).consistency))
     return conflict(map, backend, "is outside a pool of async or all");
   if (backend.state == BackendState::kUp || backend.state == BackendState::kDraining)
@@ -211,8 +211,8 @@ Applied carry_out(ClusterMap& map, const EjectBackend& change) {
 
 Verdict check(const ClusterMap& map, const ReadyBackend& change) {
   const Backend& backend = map.backends.at(change.backend);
-  if (change.is_restricted) {
-    if (Verdict refusal = check_restricted(map, backend)) return refusal;
+  if (change.by_drain_role) {
+    if (Verdict refusal = check_drain_role(map, backend)) return refusal;
   }
   if (Verdict refusal = check_agreeing_voters(change.cause, change.agreeing_voters)) return refusal;
   const bool waits =
@@ -251,8 +251,8 @@ Applied carry_out(ClusterMap& map, const ReadyBackend& change) {
 
 Verdict check(const ClusterMap& map, const DrainBackend& change) {
   const Backend& backend = map.backends.at(change.backend);
-  if (change.is_restricted) {
-    if (Verdict refusal = check_restricted(map, backend)) return refusal;
+  if (change.by_drain_role) {
+    if (Verdict refusal = check_drain_role(map, backend)) return refusal;
   }
   if (backend.state == BackendState::kDraining || backend.state == BackendState::kRemoved) {
     return conflict(map, backend, std::string("is ") + to_string(backend.state));

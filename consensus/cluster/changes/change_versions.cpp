@@ -108,7 +108,7 @@ ClusterVersion version_needed(const AddBackend& change) {
 
 template <OneOf<ReadyBackend, DrainBackend> Kind>
 ClusterVersion version_needed(const Kind& change) {
-  return change.is_restricted ? 4 : kFirstClusterVersion;
+  return change.by_drain_role ? 4 : kFirstClusterVersion;
 }
 
 ClusterVersion version_needed(const OpenSession& change) {

@@ -58,9 +58,9 @@ NeededRole role_needed_for(std::string_view method, std::string_view route, cons
   return {OperatorRole::kAll};
 }
 
-std::string as_restricted(const std::string& body) {
+std::string with_drain_role(const std::string& body) {
   OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
-  request.is_restricted = true;
+  request.by_drain_role = true;
   return common::write_json(request);
 }
 

@@ -27,9 +27,9 @@ struct NeededRole {
 NeededRole role_needed_for(std::string_view method, std::string_view route, const std::string& body,
                            const cluster::ClusterMap& map);
 
-/// Returns the body of a change that the role drain may ask for, with `is_restricted`. The cluster
+/// Returns the body of a change that the role drain may ask for, with `by_drain_role`. The cluster
 /// then checks it again, because the map may change before it is applied.
-std::string as_restricted(const std::string& body);
+std::string with_drain_role(const std::string& body);
 
 /// Returns true if an operator with the role `held` may do what needs `needed`.
 constexpr bool includes_role(config::OperatorRole held, config::OperatorRole needed) {

@@ -630,11 +630,11 @@ OrMessage<OperatorCommand> plan_with_planned_list(const OperatorRequest& request
   return planned;
 }
 
-void restrict_steps(OperatorCommand& command) {
+void mark_drain_role(OperatorCommand& command) {
   for (group::Request& step : command.steps) {
     auto* change = std::get_if<cluster::Change>(&step);
-    if (auto* drain = std::get_if<cluster::DrainBackend>(change)) drain->is_restricted = true;
-    if (auto* ready = std::get_if<cluster::ReadyBackend>(change)) ready->is_restricted = true;
+    if (auto* drain = std::get_if<cluster::DrainBackend>(change)) drain->by_drain_role = true;
+    if (auto* ready = std::get_if<cluster::ReadyBackend>(change)) ready->by_drain_role = true;
   }
 }
 
@@ -650,8 +650,8 @@ base::Result<OperatorCommand, std::string> plan_operator_command(
       return plan_with_planned_list(request, *list, map, *pool);
   }
   auto planned = plan_with_migration(request, map, returned);
-  if (planned.ok() && request.is_restricted && map.cluster_version >= 4)
-    restrict_steps(planned.value());
+  if (planned.ok() && request.by_drain_role && map.cluster_version >= 4)
+    mark_drain_role(planned.value());
   if (planned.ok() || request.force || request.action != "backend remove") return planned;
   // --force overrides several checks of a removal, and only the first one has refused.
   OperatorRequest forced = request;

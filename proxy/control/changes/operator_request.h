@@ -57,7 +57,7 @@ struct OperatorRequest {
   bool skips_saves = false;      ///< the step waits for no server's disk
   bool allow_refusals = false;   ///< the change may refuse commands that applications send
   bool is_predicted = false;     ///< the sender has compared its whole plan with the traffic
-  bool is_restricted = false;    ///< the sender has only the role drain
+  bool by_drain_role = false;    ///< the sender has only the role drain
   bool force = false;
   bool dry_run = false;
 
@@ -81,7 +81,7 @@ struct OperatorRequest {
               omit_empty(named("keep_orphans", keeps_orphans)),
               omit_empty(named("delete_orphans", deletes_orphans)), omit_empty(bounded_loss),
               omit_empty(allow_refusals), omit_empty(named("predicted", is_predicted)),
-              omit_empty(named("restricted", is_restricted)), omit_empty(planned_sharded_prefixes))
+              omit_empty(named("drain_role", by_drain_role)), omit_empty(planned_sharded_prefixes))
   bool operator==(const OperatorRequest&) const = default;
 
   uint32_t number_or(const std::string& key, uint32_t fallback) const;

@@ -85,12 +85,12 @@ TEST_CASE("a second drain counts the first one, although its server is still in 
   }
 }
 
-TEST_CASE("a restricted drain or ready ends no ejection") {
+TEST_CASE("a drain or ready by the role drain ends no ejection") {
   OneShard one(3);
   one.set_in_sync("abc");
   const BackendSerial server = one.server('c').backend;
-  const DrainBackend drain{.backend = server, .is_restricted = true};
-  const ReadyBackend ready{.backend = server, .cause = Cause::kOperator, .is_restricted = true};
+  const DrainBackend drain{.backend = server, .by_drain_role = true};
+  const ReadyBackend ready{.backend = server, .cause = Cause::kOperator, .by_drain_role = true};
   done(one.map, drain);
   done(one.map, ready);
   done(one.map, EjectBackend{server, Cause::kOperatorForced});
