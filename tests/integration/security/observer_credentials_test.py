@@ -45,8 +45,10 @@ class CredentialTest(QuorumTest):
         peer = self.hostile(voter, secret)
         peer.send(FOLLOW, struct.pack("<BH32xq", 1, 2, 60 * 10**9))  # Subscribe
         peer.send(FOLLOW, struct.pack("<BQ", 3, 1) + open_session(7, ttl_ms=DAY_MS))  # Propose
-        outcome, session = struct.unpack_from("<9xB8xI", peer.receive(FOLLOW, b"\4"))
+        outcome, index, session = struct.unpack_from("<9xBQI", peer.receive(FOLLOW, b"\4"))
         self.assertEqual(outcome, 1)  # Done
+        # A follower passes on the leader's outcome at once. An observer, too, waits for the map with its session.
+        wait_until(lambda: voter.member_status()["applied"] >= index, "the voter to apply the session")
         note = struct.pack("<HBIQIII", 3, 48, session, 0, 1, 1, 0)  # NotePolicies
         peer.send(FOLLOW, struct.pack("<BQB", 3, 2, 1) + counted(note))
         self.assertEqual(peer.receive(FOLLOW, b"\4")[9], 1)
