@@ -86,6 +86,7 @@ class LargeKeys(MigrationTest, BackupTest):
         before = own_picture(source)
         for server in source, target:
             must(server, [("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 100_000)])
+            must(server, [("SLOWLOG", "RESET")])  # on a busy host, the log has the test's own reads
         self.ok(a.cli("backend", *self.replacement(), "--yes"))
         for server in source, target:
             logged = [entry[3] for entry in server.ask("SLOWLOG", "GET", -1)]
