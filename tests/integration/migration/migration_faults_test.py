@@ -99,6 +99,8 @@ class Faults(MigrationTest):
         with self.late_proxy(first[0]):
             self.ok(a.cli("backend", "add", second[0].address, "--max-pause", "2s", "--yes"))
         self.assertGreaterEqual(self.wait_for_end(a)["pause_ms"], 400)
+        warning, *_ = wait_until(lambda: a.proxy.events("connections of late proxies ended"), "the warning")
+        self.assertRegex(warning, f"{first[0].address}.* connections=[1-9]")
 
     def meets_fence_behind(self, refusal):
         """A proxy misses a whole migration, and connects to the source within `refusal(source)`."""

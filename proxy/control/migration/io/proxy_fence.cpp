@@ -10,6 +10,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/log.h"
 
 namespace quorate::control {
 
@@ -32,6 +33,10 @@ void kill_older(keys::Keyspace& server, std::string_view kind, std::string_view 
     wire::append_command(requests, {server.client_command(), "KILL", "ID", std::to_string(id)});
   }
   server.ask_all(0, requests, ids.size());
+  if (kind == redis::kWorkerName && !ids.empty()) {
+    common::log_warn("connections of late proxies ended",
+                     {{"server", server.name()}, {"connections", ids.size()}});
+  }
 }
 
 void ProxyFence::raise(uint64_t epoch) {

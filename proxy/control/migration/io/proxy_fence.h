@@ -15,6 +15,7 @@ namespace quorate::control {
 using NodeConnections = std::map<size_t, NodeConnection>;
 
 /// Ends the server's connections of this kind (connection_names.h) and pool with an older epoch.
+/// Logs a warning for those of workers, because their clients may get errors.
 void kill_older(keys::Keyspace& server, std::string_view kind, std::string_view pool,
                 uint64_t epoch);
 
