@@ -57,6 +57,7 @@ LOADS.tls := tls_load memcached_load
 LOADS.migration := migration_load
 LOADS.sidecars := observer_load
 LOADS.warming := cache_load
+LOADS.zones := repeat_load delay_relay commands_load
 # With PROGRAM=path, the packages take that program and nothing is compiled.
 BUILT := $(if $(PROGRAM),,build)
 PACKED := "$(or $(patsubst ~/%,$(HOME)/%,$(PROGRAM)),build/quorate)"

@@ -8,6 +8,8 @@
 #   tls_load          requests, handshakes and crowds for `make bench NAME=tls` (bench/tls)
 #   zipf_load         GET and SET of Zipf-distributed keys, for `make bench NAME=near_cache`
 #   observer_load     thousands of simulated observers for real voters
+#   repeat_load       one request in a closed or an open loop, for `make bench NAME=zones`
+#   delay_relay       the delay between the hosts of that benchmark
 add_executable(placement_bench micro/placement_bench.cpp)
 target_link_libraries(placement_bench PRIVATE quorate_base)
 if(QUORATE_LTO)
@@ -25,6 +27,10 @@ add_executable(migration_load migration_load.cpp)
 add_executable(cache_load cache_load.cpp)
 
 add_executable(zipf_load zipf_load.cpp)
+
+add_executable(repeat_load repeat_load.cpp)
+
+add_executable(delay_relay delay_relay.cpp)
 
 add_executable(tls_load tls_load.cpp)
 target_link_libraries(tls_load PRIVATE OpenSSL::SSL)

@@ -1,6 +1,7 @@
 // The loop of the load generators: one thread waits for many connections with epoll.
 #pragma once
 
+#include <poll.h>
 #include <sys/epoll.h>
 
 #include <algorithm>
@@ -38,6 +39,15 @@ class Poller {
         ::epoll_wait(epoll_, events_.data(), static_cast<int>(events_.size()), timeout_ms);
     for (int i = 0; i < count; ++i) on_input(size_t{events_[static_cast<size_t>(i)].data.u64});
     return count != 0;
+  }
+
+  /// Like wait(), but precise to microseconds.
+  template <typename OnInput>
+  void wait_until(Clock::time_point end, OnInput on_input) {
+    const int64_t left_ns = std::max(end - Clock::now(), Clock::duration::zero()).count();
+    const timespec left{left_ns / 1'000'000'000, left_ns % 1'000'000'000};
+    pollfd input{epoll_, POLLIN, 0};
+    if (::ppoll(&input, 1, &left, nullptr) > 0) wait(0, on_input);
   }
 
  private:

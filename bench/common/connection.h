@@ -72,6 +72,15 @@ inline int dial(const std::string& address) {
   return descriptor;
 }
 
+/// Returns false if the connection is broken. Removes from `output` what the socket takes at once.
+inline bool send_some(int descriptor, std::string& output) {
+  if (output.empty()) return true;
+  const ssize_t count =
+      ::send(descriptor, output.data(), output.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+  if (count > 0) output.erase(0, static_cast<size_t>(count));
+  return count > 0 || errno == EAGAIN;
+}
+
 struct Connection {
   explicit Connection(const std::string& address) : descriptor(dial(address)) {}
 

@@ -79,8 +79,10 @@ class RedisCluster(Row):
 class Etcd(Row):
     protocol = "etcd"
 
-    def start(self, *options):
-        peers = {name: f"http://{HOST}:{free_port()}" for name in "abc"}
+    def start(self, *options, front=lambda name, address: address):
+        """front() returns the address at which the other members reach a member."""
+        listen = {name: f"{HOST}:{free_port()}" for name in "abc"}
+        peers = {name: "http://" + front(name, address) for name, address in listen.items()}
         self.measured = []
         for name, peer in peers.items():
             address = f"{HOST}:{free_port()}"
@@ -102,7 +104,7 @@ class Etcd(Row):
                         "--advertise-client-urls",
                         f"http://{address}",
                         "--listen-peer-urls",
-                        peer,
+                        f"http://{listen[name]}",
                         "--initial-advertise-peer-urls",
                         peer,
                         "--initial-cluster",
