@@ -1,8 +1,9 @@
-// delay_relay: copies bytes between pairs of sockets, after a delay. bench/zones/network.py starts it.
+// delay_relay: copies bytes between pairs of sockets, after a delay. bench/zones/network.py starts
+// it.
 //
 // Standard input is a unix socket. Each message on it has two connected sockets (SCM_RIGHTS), and
-// the delay of each direction in microseconds, as 8 bytes. The program ends when that socket closes.
-// It has one thread. It always reads, so it passes no backpressure on.
+// the delay of each direction in microseconds, as 8 bytes. The program ends when that socket
+// closes. It has one thread. It always reads, so it passes no backpressure on.
 #include <sys/epoll.h>
 #include <sys/prctl.h>
 #include <unistd.h>
@@ -39,10 +40,9 @@ class Relay {
   Relay() { poller_.watch(STDIN_FILENO, STDIN_FILENO); }
 
   void turn() {
-    poller_.wait_until(due_.empty() ? Clock::time_point::max() : due_.begin()->first,
-                       [this](size_t tag) {
-                         tag == STDIN_FILENO ? add_pair() : receive(static_cast<int>(tag));
-                       });
+    poller_.wait_until(
+        due_.empty() ? Clock::time_point::max() : due_.begin()->first,
+        [this](size_t tag) { tag == STDIN_FILENO ? add_pair() : receive(static_cast<int>(tag)); });
     while (!due_.empty() && due_.begin()->first <= Clock::now()) {
       deliver(std::move(due_.extract(due_.begin()).mapped()));
     }

@@ -59,7 +59,8 @@ def new_sidecar(program, count):
         times_ms(sidecar, lambda n: [("SET", f"key:{n}", "x")], count)
         time.sleep(1.1)  # the workers publish their counters once a second
         return {
-            f"forwards for each of the first {count} SETs": sidecar.metric("quorate_replication_forwards_total") / count,
+            f"forwards for each of the first {count} SETs": sidecar.metric("quorate_replication_forwards_total")
+            / count,
             "round trips of SET NX of a new key": round_trips(on.sidecar(), KINDS["SET NX of a new key"], count // 5),
         }
 

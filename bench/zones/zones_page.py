@@ -21,7 +21,10 @@ SECTIONS = {
     "pipelines": ("Round trips of a pipeline to one list", "Target: ten RPUSH take at most twice as long as one."),
     "reads": ("1,000 GETs a second of one key, beside 200 INCRs", "Target: a quarter of the p99 of 0.3.0."),
     "far_server": (f"One of three servers is {FAR_MS} ms away", "Target: 1.2 times the mean with all servers near."),
-    "far_voter": (f"One of three voters is {FAR_MS} ms away", "Target: it owns no slot, and no slot changes its owner."),
+    "far_voter": (
+        f"One of three voters is {FAR_MS} ms away",
+        "Target: it owns no slot, and no slot changes its owner.",
+    ),
     "new_sidecar": ("The first writes of a new sidecar", "Targets: 1.1 forwards, and 3 round trips."),
     "modes": (
         "Round trips of each mode, from a sidecar",

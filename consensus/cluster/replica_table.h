@@ -96,6 +96,9 @@ class ReplicaTable {
   bool settles_writes() const { return has_transactions_; }
   /// Returns true if a server can have the same incarnation after a restart (ReadmitBackend).
   bool keeps_incarnations() const { return keeps_incarnations_; }
+  /// Returns true if every proxy knows commit groups, and forwards that name their timeout. That
+  /// came with the same cluster version.
+  bool has_commit_groups() const { return keeps_incarnations_; }
 
   /// Returns the upper 12 bits of the hash of the key or of its hash tag; see also record_keys.h.
   uint16_t slot_of(std::string_view key) const;

@@ -61,6 +61,8 @@ struct AcceptorRequest {
   OperationRef operation{};
   base::Term term{};
   cluster::BackendSerial backend{};
+  cluster::BackendIndex backend_index = cluster::kNobody;  ///< set if the request is about one key
+  base::Instant sent_at{};                                 ///< likewise
   WriteId write = 0;     ///< set if the request carries a proposed version
   uint64_t counter = 0;  ///< of that version
 };
@@ -113,6 +115,8 @@ class AcceptorRequests {
           .step = step,
           .operation = operation.ref(),
           .backend = to.serial,
+          .backend_index = to.index,
+          .sent_at = context_.now(),
           .write = kIsWrite ? operation.write : 0,
           .counter = operation.proposal.version.counter},
          to.serial, {context_.options().pool, key.slot, to.incarnation, key.name},

@@ -38,6 +38,7 @@ void AnswerDispatcher::on_answer(const AcceptorRequest& request, const acceptor:
   if (answer.kind == acceptor::AnswerKind::kError || answer.kind == acceptor::AnswerKind::kNack) {
     copy_errors_.note_error(request, answer.reply);
   }
+  servers_.note_round_trip(request.backend_index, request.backend, request.sent_at);
   if (servers_.note_answer(request.backend)) sweep_state_.on_server_back(request.backend);
   if (is_validated || validator_.is_plausible(request, answer)) {
     return dispatch(request, &answer, false);

@@ -24,7 +24,8 @@ struct Options {
   cluster::PoolSerial pool{};
   uint32_t sweep_rate = limits::kSweepRate;  ///< the most keys that a sweep repairs per second
   base::Duration sweep_pause = limits::kSweepPause;  ///< between two passes that are not urgent
-  uint64_t part_size = limits::kPartSize;      ///< approximate bytes per part of a large state
+  uint64_t part_size = limits::kPartSize;  ///< approximate bytes per part of a large state
+  uint32_t group_reply_bytes = limits::kGroupReplyBytes;
   uint16_t record_keys = limits::kRecordKeys;  ///< how many of them are used
   /// The bound of each table that only saves work: known keys, spare buffers, tombstones,
   /// a sweep's notes.
@@ -63,6 +64,10 @@ class Context {
   /// Returns the timeout of a forwarded command at the owner. The sender waits longer, so that it
   /// still receives a definite outcome.
   base::Duration forwarded_timeout() const { return options_.request_timeout * 3 / 4; }
+  /// Returns the part of a command's time that is kept for the reply to its forward.
+  base::Duration time_for_reply() const { return options_.request_timeout / 20; }
+  /// Returns the least time with which an owner begins a command. A sender needs twice as much.
+  base::Duration time_for_proposal() const { return options_.request_timeout / 10; }
 
   void set_time(Now now) { now_ = now; }
   base::Instant now() const { return now_.instant; }

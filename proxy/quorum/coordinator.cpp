@@ -52,17 +52,18 @@ void Coordinator::submit(OperationId id, const redis::QuorumCommand& command, No
   ASSERT(context_.has_table() && has_room() && !command.empty());
   if (!context_.faults().serves(command)) [[unlikely]]
     return output_.ended.push_back({id, End::kFailed, kNotServed});
-  const Operation& operation = operations_.add(Origin::kClient, static_cast<uint64_t>(id), command);
-  timers_.arm(Timer::kClientDeadline, operation, context_.options().request_timeout);
+  Operation& operation = operations_.add(Origin::kClient, static_cast<uint64_t>(id), command);
+  timers_.arm_deadline(Timer::kClientDeadline, operation, context_.options().request_timeout);
   finish_event();
 }
 
 void Coordinator::on_forward(ForwardedCommandId id, const redis::QuorumCommand& command,
-                             base::Term seen, const WriteIdentity& identity, Now now) {
+                             base::Term seen, const WriteIdentity& identity, base::Duration timeout,
+                             Now now) {
   begin_event(now);
   if (!context_.faults().serves(command)) [[unlikely]]
     return output_.forwarded_commands_ended.push_back({id, End::kFailed, kNotServed});
-  router_.on_forward(id, command, seen, identity);
+  router_.on_forward(id, command, seen, identity, timeout);
   finish_event();
 }
 

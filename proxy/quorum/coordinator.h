@@ -37,11 +37,13 @@
 #include "proxy/quorum/gc/expirer.h"
 #include "proxy/quorum/gc/tombstones.h"
 #include "proxy/quorum/gc/write_tracker.h"
+#include "proxy/quorum/group_commit.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/operations.h"
 #include "proxy/quorum/output.h"
 #include "proxy/quorum/ownership/drain_stage.h"
+#include "proxy/quorum/ownership/in_doubt_writes.h"
 #include "proxy/quorum/ownership/owner_router.h"
 #include "proxy/quorum/ownership/peers.h"
 #include "proxy/quorum/ownership/slot_handover.h"
@@ -88,10 +90,10 @@ class Coordinator final : private Operations::Listener,
   /// table, and a command that is not empty. A command of several keys keeps no order with others.
   void submit(OperationId id, const redis::QuorumCommand& command, Now now);
   /// Starts a command that was forwarded to this worker as the slot's owner. The command ends
-  /// exactly once, in Output::forwarded_commands_ended. `seen` and `identity` are those of the
-  /// sender's Output::Forwarded.
+  /// exactly once, in Output::forwarded_commands_ended. `seen`, `identity` and `timeout` are those
+  /// of the sender's Output::Forwarded.
   void on_forward(ForwardedCommandId id, const redis::QuorumCommand& command, base::Term seen,
-                  const WriteIdentity& identity, Now now);
+                  const WriteIdentity& identity, base::Duration timeout, Now now);
 
   /// Handles the outcome of a forward. Ignores an unknown id.
   void on_forward_reply(ForwardId id, End end, std::string_view reply, const OwnerVersion& owner,
@@ -148,6 +150,7 @@ class Coordinator final : private Operations::Listener,
   void on_slot_lost(uint16_t slot) override;
   void execute(Operation& operation) override;
   void on_operation_finished(Operation& operation) override;
+  void on_group_answered(Operation& group, End end) override { groups_.on_answer(group, end); }
   OwnerVersion owner_version(const Operation& operation, End end) const override;
 
   Context context_;
@@ -164,6 +167,8 @@ class Coordinator final : private Operations::Listener,
   SlotHandover handover_{{context_, output_, operations_, servers_, peers_, slots_, transactions_}};
   OwnerRouter router_{
       {context_, output_, counters_, operations_, timers_, peers_, slots_, handover_, *this}};
+  GroupCommit groups_{{context_, counters_, operations_, router_}};
+  FormerWrites former_writes_{context_};
 
   // Commands of several keys. Their steps are operations like all others.
   TwoPhaseCommit transactions_{context_, output_,  counters_, operations_,
@@ -209,16 +214,16 @@ class Coordinator final : private Operations::Listener,
                        transactions_.lock_waits(), copy_errors_, expirer_, requests_, rewriter_}};
   OwnerReader owner_reader_{{context_, counters_, operations_, timers_, requests_, servers_, slots_,
                              proposer_, reconciler_, checker_, executor_,
-                             transactions_.lock_waits(), evidence_}};
+                             transactions_.lock_waits(), evidence_, former_writes_}};
   Executor executor_{{context_, output_, counters_, operations_, servers_, slots_, router_,
                       copy_errors_, repairer_, proposer_, owner_reader_, transactions_.lock_waits(),
-                      expirer_, tombstones_}};
+                      expirer_, tombstones_, former_writes_}};
 
   // The parts that turn time and answers into steps.
   Sweeper sweeper_{{context_, output_, counters_, writes_, slots_, schedule_, sweep_state_,
                     copy_errors_, scanner_, bulk_, requests_, copier_, rewriter_, terms_}};
   Scheduler scheduler_{{counters_, operations_, timers_, slots_, handover_, router_, direct_reader_,
-                        proposer_, checker_, owner_reader_, transactions_, terms_}};
+                        proposer_, checker_, owner_reader_, transactions_, terms_, groups_}};
   AnswerDispatcher dispatcher_{{context_, counters_, operations_, requests_, servers_, slots_,
                                 copy_errors_, validator_, byzantine_validator_, direct_reader_,
                                 copier_, sender_, proposer_, owner_reader_, sweep_state_, sweeper_,

@@ -80,7 +80,7 @@ void Executor::make_plan(Operation& operation, std::string_view read_reply) {
     redis::plan_write(operation.command, base, read_reply, context_.wall_ms(), operation.plan);
   }
   operation.attempt.is_plan_made = true;
-  make_record(operation);
+  make_record(operation, is_base_cached(operation) ? &base : nullptr);
   switch (operation.plan.kind) {
     case redis::Plan::Kind::kReply:
       if (!operation.attempt.has_owner_read && !mutated(Mutation::kReplyWithoutConfirmation)) {
@@ -109,6 +109,8 @@ void Executor::on_chosen(Operation& operation) {
   Key& key = *operation.key;
   if (operation.attempt.damage.is_loss) copy_errors_.note_lost_key(key.name);
   operation.attempt.damage = {};
+  if (proposal.purpose == Purpose::kReconcile)
+    former_writes_.note_chosen(operation, operation.attempt.reconciled);
   operation.result.version = proposal.version;
   if (operation.result.present()) absent_keys_.note_made(key.hash);
   if (!slots_.is_term_over(operation)) {
@@ -137,7 +139,7 @@ void Executor::on_chosen(Operation& operation) {
     operation.attempt.is_plan_made = false;
     return make_plan(operation);
   }
-  ++counters_.writes;
+  counters_.writes += operation.command.write_count();
   if (operation.plan.may_make_key) absent_keys_.note_made(key.hash);
   if (!operation.plan.messages.empty()) output_.published.push_back(operation.plan.messages);
   if (!operation.caller.is_answered) {
@@ -151,7 +153,11 @@ void Executor::on_chosen(Operation& operation) {
   repairer_.start(operation, lagging);
 }
 
-void Executor::end_query(Operation& query) { router_.on_verdict(query); }
+void Executor::end_query(Operation& query) {
+  if (query.attempt.verdict == End::kUnknown)
+    query.attempt.verdict = former_writes_.verdict_of(query);
+  router_.on_verdict(query);
+}
 
 void Executor::restart(Operation& operation) {
   abandon_withdrawal(operation);

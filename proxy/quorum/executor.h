@@ -30,6 +30,7 @@ struct ExecutorDependencies {
   LockWaits& lock_waits_;
   Expirer& expirer_;
   Tombstones& tombstones_;
+  FormerWrites& former_writes_;
 };
 
 class Executor : ExecutorDependencies {

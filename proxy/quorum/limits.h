@@ -40,6 +40,12 @@ inline constexpr base::Duration kHedgeDelay = std::chrono::milliseconds(10);
 /// A read asks a second replica for the value after this time. The delay grows for further
 /// replicas.
 inline constexpr base::Duration kValueDelay = std::chrono::milliseconds(50);
+/// A server's round trip is the shortest one in two periods of this length. A distant server gets a
+/// read at least this often, too, so that it is noticed when it comes nearer.
+inline constexpr base::Duration kRoundTripPeriod = std::chrono::milliseconds(500);
+/// A replica is distant if its round trip is half as long again as that of a quorum, plus this
+/// time.
+inline constexpr base::Duration kRoundTripNoise = std::chrono::microseconds(500);
 /// The pause before a retry.
 inline constexpr base::Duration kRetryDelay = std::chrono::milliseconds(20);
 /// The pause before a forward, which may be large, is retried on a connection that was full.
@@ -59,6 +65,15 @@ inline constexpr base::Duration kUnreachableDelay = std::chrono::milliseconds(10
 /// The retries of a stuck proposal before the owner raises its own term. The owner does so only if
 /// no client waits for the proposal and a quorum answers.
 inline constexpr uint32_t kAttemptsBeforeTermBump = 2;
+
+/// A commit group ends with the member that makes its replies longer than this.
+inline constexpr uint32_t kGroupReplyBytes = 64u << 10;
+/// A new owner remembers the last write of so many keys, for writes in doubt. Each has a key and a
+/// record of at most so many bytes.
+inline constexpr size_t kFormerWrites = 256;
+inline constexpr size_t kFormerWriteBytes = size_t{12} * 1024;
+/// The shortest pause between two lists of an owner's terms (OwnerVersions).
+inline constexpr base::Duration kTermListPause = std::chrono::milliseconds(1);
 
 /// The approximate size of one part of a large value, in bytes of server memory. A part blocks
 /// a server for a few milliseconds at most.

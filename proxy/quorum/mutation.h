@@ -53,6 +53,14 @@ enum class Mutation : uint8_t {
   kSettleByAnyTag,
   kOverwrittenIsUnapplied,
   kUnsettledIsFailed,
+  // Commit groups.
+  kMembersOfUnknownGroupRunAgain,
+  kMemberFailsWhileGroupRuns,
+  kMembersReturnOutOfOrder,
+  kUnrunMemberSucceeds,
+  kMemberUnderAnyTerm,
+  kUntaggedIsUnapplied,
+  kSettleByUnchosenRecord,
   // Joint phases.
   kSkipJoint,  // M24
   // Sweeps.

@@ -32,10 +32,11 @@ struct OperationRef {
 
 enum class Origin : uint8_t {
   kClient,
-  kForwarded,  ///< another worker or proxy has forwarded the command
-  kSweep,      ///< a sweep checks the key; no client waits for a reply
-  kStep,       ///< a transaction of this worker needs the step (transactions/steps.h)
-  kExpiry,     ///< the key is read because it may have expired (gc/expirer.h)
+  kForwarded,    ///< another worker or proxy has forwarded the command
+  kSweep,        ///< a sweep checks the key; no client waits for a reply
+  kStep,         ///< a transaction of this worker needs the step (transactions/steps.h)
+  kExpiry,       ///< the key is read because it may have expired (gc/expirer.h)
+  kCommitGroup,  ///< the operation stands in for its members (group_commit.h)
 };
 
 /// Names an open write (gc/write_tracker.h). 0 names none.
@@ -46,6 +47,8 @@ struct Operation {
     uint64_t id = 0;  ///< an OperationId, a ForwardedCommandId or a StepTag
     Origin origin = Origin::kClient;
     bool is_answered = false;
+    bool travels_alone = false;  ///< a server has refused its commit group
+    base::Instant deadline = base::kNever;
   };
   /// The history of a direct read, over all its rounds.
   struct Direct {
@@ -74,7 +77,9 @@ struct Operation {
     bool is_withdrawing_command = false;  ///< so a minority may hold the command's own write
     Damage damage{};
     LateReads late_reads{};
-    End verdict = End::kUnknown;  ///< of a query, once the proposed state is chosen
+    End verdict = End::kUnknown;    ///< of a query, once the proposed state is chosen
+    base::Version without_write{};  ///< of a query: a version that its write has no part in
+    base::Version reconciled{};     ///< the version whose state is proposed again
   };
   /// The progress of a sweep's check.
   struct Check {
@@ -87,11 +92,12 @@ struct Operation {
   uint32_t index = 0;
   uint32_t generation = 0;
   Key* key = nullptr;
-  Operation* next = nullptr;  ///< in the key's queue
-  bool is_executing = false;  ///< see Operations::set_executing()
-  size_t command_room = 0;    ///< the largest command since `command` was last freed
-  size_t value_bytes = 0;     ///< see Operations::take_value()
-  size_t spare_bytes = 0;     ///< the size of its buffers while the operation is free
+  Operation* next = nullptr;     ///< in the key's queue
+  Operation* members = nullptr;  ///< of a commit group, until it is answered; linked by `next`
+  bool is_executing = false;     ///< see Operations::set_executing()
+  size_t command_room = 0;       ///< the largest command since `command` was last freed
+  size_t value_bytes = 0;        ///< see Operations::take_value()
+  size_t spare_bytes = 0;        ///< the size of its buffers while the operation is free
 
   WriteId write = 0;  ///< WriteTracker maintains this field
 
@@ -120,7 +126,7 @@ struct Operation {
   std::string read_reply;
   std::string refusal;  ///< a server's error, without the leading '-'
   std::string reply;
-  std::string record;  ///< the write's tag and recorded reply, or empty (in_doubt_writes.h)
+  std::string record;  ///< the write's tags and recorded replies, or empty (in_doubt_writes.h)
   std::string reply_if_applied;  ///< of a write in doubt; empty if it is not known
 
   void begin(Origin origin, uint64_t id, const redis::QuorumCommand& new_command) {

@@ -40,7 +40,7 @@ Operations::Operations(const Context& context, Output& output, Counters& counter
       listener_(listener),
       executing_(cluster::kSlots) {}
 
-Operation& Operations::add(Origin origin, uint64_t id, const redis::QuorumCommand& command) {
+Operation& Operations::make(Origin origin, uint64_t id, const redis::QuorumCommand& command) {
   if (free_.empty()) {
     pool_.push_back(std::make_unique<Operation>());
     pool_.back()->index = static_cast<uint32_t>(pool_.size() - 1);
@@ -52,13 +52,60 @@ Operation& Operations::add(Origin origin, uint64_t id, const redis::QuorumComman
   operation.command_room = std::max(operation.command_room, command.size());
   if (++operation.generation == 0) operation.generation = 1;
   operation.begin(origin, id, command);
+  if (command.is_commit_group())
+    operation.command.set_reply_room(context_.options().group_reply_bytes);
   if (!context_.faults().trusts_values()) operation.command.run_in_proxy();
   ++counts_[static_cast<size_t>(origin)];
+  return operation;
+}
+
+Operation& Operations::add(Origin origin, uint64_t id, const redis::QuorumCommand& command) {
+  Operation& operation = make(origin, id, command);
   const std::string_view name = operation.command.key();
   enqueue(operation, command.is_coordinated()
                          ? keys_.make_private(name, context_.table().slot_of(name))
                          : key_of(name));
   return operation;
+}
+
+Operation& Operations::add_group(const redis::QuorumCommand& command, Operation& last) {
+  Key& key = *last.key;
+  Operation& group = make(Origin::kCommitGroup, 0, command);
+  group.key = &key;
+  group.next = std::exchange(last.next, nullptr);
+  group.members = std::exchange(key.first, &group);
+  if (key.last == &last) key.last = &group;
+  for (Operation* member = group.members; member != nullptr; member = member->next) {
+    if (key.unstarted == member) key.unstarted = group.next;
+    const bool has_ended = member->caller.is_answered;
+    member->enter<Grouped>() = {&group, has_ended ? 0 : member->command.member_count()};
+    if (!has_ended)
+      group.caller.deadline = std::min(group.caller.deadline, member->caller.deadline);
+  }
+  return group;
+}
+
+void Operations::release_members(Operation& group) {
+  Operation* before = &group;
+  for (Operation* next = std::exchange(group.members, nullptr); next != nullptr;) {
+    Operation& member = *std::exchange(next, next->next);
+    if (member.caller.is_answered) {
+      end(member);
+      continue;
+    }
+    member.enter<Inconclusive>();
+    member.next = std::exchange(before->next, &member);
+    if (member.next == nullptr) group.key->last = &member;
+    if (!mutated(Mutation::kMembersReturnOutOfOrder)) before = &member;
+  }
+}
+
+bool Operations::is_too_late(const Operation& operation) const {
+  const Origin origin = operation.caller.origin;
+  const int hops = origin == Origin::kClient ? 2 : 1;
+  return (origin == Origin::kClient || origin == Origin::kForwarded) &&
+         operation.caller.deadline < context_.now() + context_.time_for_proposal() * hops &&
+         !operation.identity.is_query && !operation.command.is_coordinated();
 }
 
 Operation* Operations::find(OperationRef ref) {
@@ -94,6 +141,8 @@ void Operations::answer(Operation& operation, End end) {
   if (operation.caller.origin == Origin::kStep) [[unlikely]]
     return step_results_.push_back({&operation, end, reply});
   if (operation.caller.origin == Origin::kExpiry) return;
+  if (operation.caller.origin == Origin::kCommitGroup)
+    return listener_.on_group_answered(operation, end);
   if (end == End::kFailed) ++counters_.failed_outcomes;
   if (end == End::kUnknown) ++counters_.unknown_outcomes;
   if (operation.caller.origin == Origin::kClient) {

@@ -35,6 +35,7 @@ class Operations {
   class Listener {
    public:
     virtual void on_operation_finished(Operation& operation) = 0;
+    virtual void on_group_answered(Operation& group, End end) = 0;
     /// Returns what the sender of a forwarded command gets with this outcome.
     virtual OwnerVersion owner_version(const Operation& operation, End end) const = 0;
 
@@ -46,6 +47,13 @@ class Operations {
 
   /// Returns a new operation, which is last in the queue of its key.
   Operation& add(Origin origin, uint64_t id, const redis::QuorumCommand& command);
+  /// Returns a new commit group, which takes the place of its queue's operations up to `last`.
+  Operation& add_group(const redis::QuorumCommand& command, Operation& last);
+  /// Ends the group's members that are answered. The others return to the queue, behind the group.
+  void release_members(Operation& group);
+  /// Returns true if a client's command has too little time left to begin. Its outcome might else
+  /// be unknown, only because its key is overloaded.
+  bool is_too_late(const Operation& operation) const;
   /// Returns nullptr if the operation has ended.
   Operation* find(OperationRef ref);
   /// Returns false if an answer with a value of `bytes` must count as lost, so that the read is
@@ -120,8 +128,9 @@ class Operations {
   void forget_state(std::string_view name);
 
  private:
-  using Counts = std::array<uint32_t, 5>;  // by Origin
+  using Counts = std::array<uint32_t, 6>;  // by Origin
 
+  Operation& make(Origin origin, uint64_t id, const redis::QuorumCommand& command);
   Key& key_of(std::string_view name);
   void enqueue(Operation& operation, Key& key);
   void end(Operation& operation);

@@ -92,6 +92,7 @@ struct Output {
     base::Term seen;
     const redis::QuorumCommand* command = nullptr;
     WriteIdentity identity{};
+    base::Duration timeout{};  ///< the time in which the owner must answer; 0 for the usual one
   };
   struct ForwardedCommandEnded {
     ForwardedCommandId id{};
@@ -142,6 +143,7 @@ struct Counters {
   uint64_t inconclusive_reads = 0;  ///< reads passed to the slot's owner
   uint64_t hedged_reads = 0;        ///< extra requests because a replica was slow
   uint64_t writes = 0;              ///< clients' writes that were chosen
+  uint64_t commit_groups = 0;       ///< formed here, for a proposal or for a forward
   uint64_t forwards = 0;
   uint64_t takeovers = 0;        ///< slots activated under a term of this session
   uint64_t emergencies = 0;      ///< takeovers begun without waiting for the group

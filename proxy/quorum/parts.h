@@ -13,6 +13,8 @@ class DirectReader;
 class Evidence;
 class Executor;
 class Expirer;
+class FormerWrites;
+class GroupCommit;
 class KeyChecker;
 class LargeValueCopier;
 class LockWaits;

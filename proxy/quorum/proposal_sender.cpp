@@ -48,6 +48,7 @@ void ProposalSender::send(Operation& operation, uint8_t replica) {
   delta.arguments = plan.arguments;
   delta.argument_count = plan.argument_count;
   delta.shown_keys = plan.shown_keys;
+  delta.reply_room = operation.command.reply_room();
   delta.mark = plan.mark.empty() ? operation.record : plan.mark;
   const auto commit_us = static_cast<int64_t>(operation.command.step().time_us);
   delta.now_us = commit_us != 0 ? commit_us : context_.wall_us();
@@ -64,8 +65,9 @@ void ProposalSender::transfer(Operation& operation, ReplicaMask lagging) {
 
 bool ProposalSender::may_run_on_all(const Operation& operation) const {
   if (operation.plan.kind != redis::Plan::Kind::kDelta) return false;
-  if (operation.plan.body != acceptor::Body::kTransaction) return true;
-  // A transaction goes on after an error, so nobody would notice an error of only one release.
+  const acceptor::Body body = operation.plan.body;
+  if (body != acceptor::Body::kTransaction && body != acceptor::Body::kCommitGroup) return true;
+  // Both go on after an error, so nobody would notice an error of only one release.
   const ReplicaSet& set = operation.set;
   for (uint8_t i = 1; i < set.count; ++i) {
     if (servers_.release_of(set.replicas[i]) != servers_.release_of(set.replicas[0])) return false;
@@ -174,13 +176,15 @@ uint64_t ProposalSender::largest_whole() const {
 int ProposalSender::runner_of(const Operation& operation) {
   const ReplicaSet& set = operation.set;
   int runner = -1;
-  std::tuple<bool, bool, uint32_t> best;
+  std::tuple<bool, bool, uint32_t, bool> best;
+  const ReplicaMask distant = servers_.distant_of(set);
   const uint32_t first = servers_.next_turn();
   for (uint8_t i = 0; i < set.count; ++i) {
     const auto replica = static_cast<uint8_t>((first + i) % set.count);
     const std::tuple rank(servers_.is_avoided(set.replicas[replica]),
                           (operation.proposal.tried_runners & 1u << replica) != 0,
-                          servers_.release_of(set.replicas[replica]));
+                          servers_.release_of(set.replicas[replica]),
+                          (distant & bit_of(replica)) != 0);
     if (runner >= 0 && rank >= best) continue;
     runner = replica;
     best = rank;

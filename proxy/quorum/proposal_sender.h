@@ -61,7 +61,8 @@ class ProposalSender : ProposalSenderDependencies {
   /// Returns the size of the largest state that is not split into parts.
   uint64_t largest_whole() const;
   /// Returns the replica that runs a command for all, or -1 if the set is empty. Prefers replicas
-  /// that answer, then untried replicas, then old releases, which cannot read newer dumps.
+  /// that answer, then untried replicas, then old releases, which cannot read newer dumps, then
+  /// near ones.
   int runner_of(const Operation& operation);
   uint8_t source_of(const Operation& operation, ReplicaMask holders) const;
   /// Rewrites the dump that came from `source` if another replica runs an older release.

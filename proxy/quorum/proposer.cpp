@@ -355,7 +355,8 @@ void Proposer::on_accepted(Operation& operation, uint8_t replica, const acceptor
   const bool is_runner = runs_on_one(operation) && operation.voted(Vote::Kind::kAccepted) == 0;
   if (is_runner) sender_.store_result(operation, replica, answer);
   operation.votes[replica].kind = Vote::Kind::kAccepted;
-  if (runs_on_one(operation) && operation.plan.body == acceptor::Body::kScript) {
+  if (runs_on_one(operation) && (operation.plan.body == acceptor::Body::kScript ||
+                                 operation.plan.body == acceptor::Body::kCommitGroup)) {
     const redis::ScriptEffects effects = redis::effects_of(answer.meta.reply);
     if (!effects.messages.empty()) operation.plan.messages = effects.messages;
     operation.plan.may_make_key |= effects.made_key;

@@ -4,6 +4,7 @@
 
 #include "consensus/base/version.h"
 #include "proxy/quorum/byzantine/unconfirmed_terms.h"
+#include "proxy/quorum/group_commit.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
 #include "proxy/quorum/ownership/owner_router.h"
@@ -29,6 +30,7 @@ void Scheduler::run_queues() {
 
 void Scheduler::run_deadlines(bool all) {
   const auto deadline = [this](Operation& operation) { on_deadline(operation); };
+  while (Operation* overdue = timers_.take_overdue()) on_deadline(*overdue);
   timers_.run(Timer::kForwardedDeadline, deadline, all);
   timers_.run(Timer::kClientDeadline, deadline, all);
 }
@@ -67,8 +69,7 @@ void Scheduler::run_queue(Key& key) {
       continue;
     }
     if (front.is<Inconclusive>() && !key.is_exclusive) {
-      key.is_exclusive = true;
-      start_exclusive(front);
+      start_first(key);
       continue;
     }
     if (!key.may_have_steps || !serve_waiting_steps(key)) break;
@@ -87,8 +88,7 @@ void Scheduler::run_queue(Key& key) {
     }
     if (key.is_exclusive || &next != key.first) break;
     key.unstarted = next.next;
-    key.is_exclusive = true;
-    start_exclusive(next);
+    start_first(key);
     break;
   }
   const bool again = key.first != nullptr && key.first->is<Ready>();
@@ -101,6 +101,15 @@ bool Scheduler::serve_waiting_steps(Key& key) {
   // The slot has another owner now. There the first operation may be waiting for these steps.
   while (Operation* step = operations_.set_step_aside(key)) router_.route_later(*step);
   return false;
+}
+
+void Scheduler::start_first(Key& key) {
+  key.is_exclusive = true;
+  Operation& first = *key.first;
+  if (!operations_.is_too_late(first)) [[likely]]
+    return start_exclusive(groups_.form(first));
+  operations_.fail(first, "TRYAGAIN the command has waited too long behind others on this key");
+  operations_.finish(first);
 }
 
 void Scheduler::start_exclusive(Operation& operation) {
@@ -121,12 +130,19 @@ void Scheduler::on_retry(Operation& operation) {
   }
   if (operation.is<Proposing>()) return proposer_.retry(operation);
   if (operation.is<Blocked>()) return transactions_.lock_waits().on_retry(operation);
-  if (operation.is<OwnerReading>() && !operation.is_sweep()) return router_.run_here(operation);
+  if (operation.is<OwnerReading>() && !operation.is_sweep()) {
+    if (!owner_reader_.ask_again(operation)) router_.run_here(operation);
+    return;
+  }
   if (operation.is<OwnerReading>() || operation.is<Routing>()) start_exclusive(operation);
 }
 
 void Scheduler::on_deadline(Operation& operation) {
   if (operation.caller.is_answered) return;
+  if (operation.is<Grouped>()) {
+    if (groups_.on_deadline(operation)) on_deadline(*operation.as<Grouped>().group);
+    if (operation.caller.is_answered) return;
+  }
   if (operation.attempt.is_withdrawing_command) return operations_.answer_unknown(operation);
   if (operation.is<Forwarded>()) return router_.on_forward_timeout(operation);
   if (operation.is<Proposing>()) return on_proposal_deadline(operation);
@@ -135,7 +151,8 @@ void Scheduler::on_deadline(Operation& operation) {
   if (front.is<Blocked>()) {
     operations_.fail(operation, "TRYAGAIN a transaction on this key is not finished");
   } else if (operation.is<Queued>() ||
-             (operation.is<Inconclusive>() && operation.command.is_coordinated())) {
+             (operation.is<Inconclusive>() &&
+              (&operation != &front || operation.command.is_coordinated()))) {
     operations_.fail(operation, "TRYAGAIN an earlier command on this key is not finished");
   } else if (operation.is<Routing>()) {
     operations_.fail(operation, "TRYAGAIN the slot's owner could not be reached");

@@ -1,7 +1,8 @@
 // Scheduler: starts an operation when its turn comes, and resumes it when a timer fires.
 //
 // The operations of a key take effect in the order of their queue. Direct reads run side by side;
-// any other operation runs alone. Only the steps of transactions may pass others.
+// any other operation runs alone, or in a commit group with those behind it. Only the steps of
+// transactions may pass others.
 #pragma once
 
 #include "proxy/quorum/key_table.h"
@@ -24,6 +25,7 @@ struct SchedulerDependencies {
   OwnerReader& owner_reader_;
   TwoPhaseCommit& transactions_;
   UnconfirmedTerms& terms_;
+  GroupCommit& groups_;
 };
 
 class Scheduler : SchedulerDependencies {
@@ -41,6 +43,8 @@ class Scheduler : SchedulerDependencies {
   void run_queue(Key& key);
   /// Returns true if a step has become the first in the queue.
   bool serve_waiting_steps(Key& key);
+  /// Starts the key's first operation, which has waited for its turn.
+  void start_first(Key& key);
   void start_exclusive(Operation& operation);
   void on_hedge(Operation& operation);
   void on_retry(Operation& operation);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 #include "backends/redis/quorum/dump_format.h"
 #include "consensus/base/assert.h"
@@ -12,6 +13,12 @@ namespace quorate::quorum {
 
 void Servers::adopt() {
   avoided_until_.assign(context_.table().backends().size(), base::Instant{});
+  const std::vector<RoundTrips> before = std::exchange(round_trips_, {});
+  for (const cluster::ReplicaBackend& backend : context_.table().backends()) {
+    const auto known = std::ranges::lower_bound(before, backend.serial, {}, &RoundTrips::backend);
+    const bool is_known = known != before.end() && known->backend == backend.serial;
+    round_trips_.push_back(is_known ? *known : RoundTrips{backend.serial});
+  }
   const auto is_removed = [&](const auto& entry) {
     return context_.table().find_backend(entry.first) == nullptr;
   };
@@ -32,6 +39,51 @@ void Servers::note_lost_request(cluster::BackendSerial backend) {
 
 bool Servers::is_avoided(const ReplicaSet::Replica& replica) const {
   return replica.index < avoided_until_.size() && avoided_until_[replica.index] > context_.now();
+}
+
+void Servers::note_round_trip(cluster::BackendIndex index, cluster::BackendSerial backend,
+                              base::Instant sent_at) {
+  if (index >= round_trips_.size() || round_trips_[index].backend != backend) return;
+  RoundTrips& it = round_trips_[index];
+  const base::Duration round_trip = context_.now() - sent_at;
+  if (context_.now() < it.period_ends_at) [[likely]] {
+    it.current = std::min(it.current, round_trip);
+    return;
+  }
+  it.previous = it.period_ends_at == base::Instant{} ? round_trip : it.current;
+  it.current = round_trip;
+  it.period_ends_at = context_.now() + limits::kRoundTripPeriod;
+}
+
+base::Duration Servers::round_trip_of(const ReplicaSet::Replica& replica) const {
+  if (replica.index >= round_trips_.size()) return {};
+  return std::min(round_trips_[replica.index].current, round_trips_[replica.index].previous);
+}
+
+base::Duration Servers::round_trip_of(const ReplicaSet& set, ReplicaMask replicas) const {
+  base::Duration longest{};
+  for (const uint8_t i : set.each(replicas))
+    longest = std::max(longest, round_trip_of(set.replicas[i]));
+  return longest;
+}
+
+ReplicaMask Servers::distant_of(const ReplicaSet& set) const {
+  return set.where([&](uint8_t candidate) {
+    const base::Duration own = round_trip_of(set.replicas[candidate]);
+    if (own <= limits::kRoundTripNoise) return false;
+    return set.is_read_quorum(set.where([&](uint8_t i) {
+      return round_trip_of(set.replicas[i]) * 3 / 2 + limits::kRoundTripNoise < own &&
+             !is_read_last(set.replicas[i]);
+    }));
+  });
+}
+
+bool Servers::is_measurement_due(const ReplicaSet::Replica& replica) {
+  RoundTrips& it = round_trips_[replica.index];
+  if (context_.now() < std::max(it.period_ends_at, it.measured_at + limits::kRoundTripPeriod))
+    return false;
+  it.measured_at = context_.now();
+  return true;
 }
 
 void Servers::note_faulty(cluster::BackendSerial backend) {

@@ -1,5 +1,5 @@
-// Servers: this worker's observations of the pool's servers: which servers lose requests, and which
-// Redis release each server runs. Other parts use them to choose a replica.
+// Servers: this worker's observations of the pool's servers: which servers lose requests, how far
+// each server is, and which Redis release it runs. Other parts use them to choose a replica.
 #pragma once
 
 #include <cstdint>
@@ -29,6 +29,15 @@ class Servers {
   void note_lost_request(cluster::BackendSerial backend);
   /// Returns true if the server has lost a request recently.
   bool is_avoided(const ReplicaSet::Replica& replica) const;
+  /// Takes the time of an answer. `index` may belong to an earlier table, or be kNobody.
+  void note_round_trip(cluster::BackendIndex index, cluster::BackendSerial backend,
+                       base::Instant sent_at);
+  /// Returns the longest round trip of these replicas. That of an unmeasured server is 0.
+  base::Duration round_trip_of(const ReplicaSet& set, ReplicaMask replicas) const;
+  /// Returns the replicas that are clearly farther than a quorum of the others.
+  ReplicaMask distant_of(const ReplicaSet& set) const;
+  /// Returns true, once in a while, if the server's round trip should be measured again.
+  bool is_measurement_due(const ReplicaSet::Replica& replica);
   void note_faulty(cluster::BackendSerial backend);
   /// Returns true if the server is avoided, or was found faulty recently.
   bool is_read_last(const ReplicaSet::Replica& replica) const;
@@ -54,8 +63,20 @@ class Servers {
   void set_next_turn(uint8_t replica) { turn_ = replica; }
 
  private:
+  /// The shortest round trips of two periods. Load and pauses only make a round trip longer.
+  struct RoundTrips {
+    cluster::BackendSerial backend{};
+    base::Duration current{};
+    base::Duration previous{};
+    base::Instant period_ends_at{};
+    base::Instant measured_at{};  // by the last request that was sent only for that
+  };
+
+  base::Duration round_trip_of(const ReplicaSet::Replica& replica) const;
+
   const Context& context_;
 
+  std::vector<RoundTrips> round_trips_;       // by BackendIndex
   std::vector<base::Instant> avoided_until_;  // by BackendIndex
   std::map<cluster::BackendSerial, base::Instant> silent_since_;
   std::map<cluster::BackendSerial, base::Instant> faulty_until_;

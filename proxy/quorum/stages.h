@@ -1,7 +1,7 @@
 // The stages of an operation. A field of a stage exists only during that stage.
 //
 //   Queued ─► Reading ─► Ready                                 a direct read: a quorum agrees
-//     │          └─► Inconclusive
+//     │          └─► Inconclusive ◄─► Grouped                  a member of a commit group
 //     └─► Routing ◄───────┘
 //            ├─► Forwarded ─► Ready, or Routing again if not applied, or to be settled
 //            └─► WaitingForSlot ─► OwnerReading ─► Proposing ─► Repairing ─► Ready
@@ -20,6 +20,8 @@
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
+
+struct Operation;
 
 /// One round of reads. Every replica that is asked reports its version; few send the value.
 struct ReadRound {
@@ -53,8 +55,14 @@ struct Reading {
   ReadRound round;
 };
 /// The operation needs the owner, and waits for earlier operations on its key. It is a direct read
-/// without a result, a step that has passed the queue, or an operation that such a step has passed.
+/// without a result, a step that has passed the queue, an operation that such a step has passed, or
+/// a member that its group has not run.
 struct Inconclusive {};
+/// Another operation stands in for this one (group_commit.h).
+struct Grouped {
+  Operation* group = nullptr;
+  uint32_t commands = 0;  ///< its share of the group's members
+};
 /// The operation looks for the owner, or pauses before it looks again.
 struct Routing {};
 /// Another worker or proxy executes the command.
@@ -93,7 +101,7 @@ struct Ready {
 };
 
 using OperationStage =
-    std::variant<Unused, Queued, Reading, Inconclusive, Routing, Forwarded, WaitingForSlot,
+    std::variant<Unused, Queued, Reading, Inconclusive, Grouped, Routing, Forwarded, WaitingForSlot,
                  OwnerReading, Proposing, Repairing, Blocked, Transacting, Ready>;
 
 }  // namespace quorate::quorum

@@ -1,5 +1,5 @@
 // Timers: the timeouts of operations. All timers of a kind have the same delay, so each kind is a
-// plain queue.
+// plain queue. Only the few deadlines that a sender has shortened need a heap.
 //
 // A timer is never cancelled. A deadline lapses when its operation ends; any other timer lapses
 // when its operation enters the next stage.
@@ -7,6 +7,7 @@
 
 #include <array>
 #include <cstdint>
+#include <queue>
 
 #include "consensus/base/ring_buffer.h"
 #include "consensus/base/time.h"
@@ -35,6 +36,15 @@ class Timers {
   void arm(Timer timer, const Operation& operation, base::Duration delay) {
     queue_of(timer).push_back({context_.now() + delay, operation.ref(), operation.step});
   }
+  /// Arms kClientDeadline or kForwardedDeadline, and sets the caller's deadline.
+  void arm_deadline(Timer timer, Operation& operation, base::Duration delay) {
+    operation.caller.deadline = context_.now() + delay;
+    arm(timer, operation, delay);
+  }
+  /// Sets an earlier deadline besides. It may differ in each call.
+  void shorten_deadline(Operation& operation, base::Duration delay);
+  /// Returns nullptr unless the shortened deadline of an operation is over, which it then forgets.
+  Operation* take_overdue();
   /// Arms kRetry, unless the operation has armed it already.
   void retry_later(Operation& operation);
   /// Arms kHedge, so that a read is judged again even if no further answer arrives.
@@ -61,6 +71,8 @@ class Timers {
     base::Instant at{};
     OperationRef operation;
     uint32_t step = 0;
+
+    bool operator<(const Entry& other) const { return at > other.at; }  // the earliest is on top
   };
 
   base::RingBuffer<Entry>& queue_of(Timer timer) { return queues_[static_cast<size_t>(timer)]; }
@@ -69,6 +81,7 @@ class Timers {
   Operations& operations_;
 
   std::array<base::RingBuffer<Entry>, static_cast<size_t>(Timer::kEnd)> queues_;
+  std::priority_queue<Entry> shortened_;
 };
 
 }  // namespace quorate::quorum

@@ -80,7 +80,7 @@ struct Meta {
 // ---- Recorded replies. A repeated write gets kDuplicate, and its reply comes from the meta. The
 // meta records a number, nil, or a string of at most kMaxRecordedReply bytes: ":7", "+OK", "$text"
 // or "_". A script may record its effects before the reply (script_effects.h).
-// A forwarded write has a tag before both (request_tag.h).
+// A forwarded write has a tag before both, and a commit group has a list of each (request_tag.h).
 
 inline constexpr size_t kMaxRecordedReply = 128;
 /// Appends the RESP3 reply that `recorded` stands for. REQUIRES: `recorded` is not empty.
@@ -142,6 +142,7 @@ enum class Body : uint8_t {
   kScript,       ///< a client's EVAL
   kReader,       ///< a client's EVAL_RO, which may not write
   kEffects,      ///< what the runner of one of the others wrote (scripts/effects.lua)
+  kCommitGroup,  ///< commands, transactions and scripts of several clients (commit_group.h)
 };
 /// The source of a delta's reply.
 enum class ReplyFrom : uint8_t {
@@ -164,10 +165,12 @@ struct Delta {
   ///                 letter_of(ReplyFrom) and the argument count. K replaces N if the client's
   ///                 reply also names the key. P marks a PUBLISH, which the server does not run.
   ///   kScript       the body, KEYS, then ARGV
+  ///   kCommitGroup  per member a head, such as "S4", and so many words (scripts/run.lua)
   ///   kEffects      Answer::state of the runner, which may exceed kMaxArguments
   std::string_view arguments;
   uint32_t argument_count = 0;  ///< bulks in `arguments`; at most kMaxArguments
   uint32_t shown_keys = 0;      ///< kScript: how many KEYS there are
+  uint32_t reply_room = 0;  ///< kCommitGroup: no further member runs once the replies are longer
   /// 0: every replica runs the delta, which must then depend on no clock and no chance. Otherwise
   /// this replica is the runner, and its answer brings the result: the whole state if the key takes
   /// less than 1/256 of this many bytes, else the effects. If they are longer than the state, or

@@ -48,10 +48,11 @@ class Encoder : public RequestWriter {
     const Script plain = it.largest_whole == 0 ? Script::kDelta : Script::kSingle;
     begin_delta(runs ? Script::kRun : plain, it, runs ? 3 : 1);
     if (runs) {
-      add(Digits(uint64_t{it.shown_keys}));
-      add(std::string_view(it.body == Body::kTransaction ? "T"
-                           : it.body == Body::kScript    ? "S"
-                                                         : "R"));
+      add(Digits(uint64_t{it.body == Body::kCommitGroup ? it.reply_room : it.shown_keys}));
+      add(std::string_view(it.body == Body::kTransaction   ? "T"
+                           : it.body == Body::kScript      ? "S"
+                           : it.body == Body::kCommitGroup ? "G"
+                                                           : "R"));
     } else {
       const char letter = letter_of(it.reply);
       add(it.mark.empty() || it.body != Body::kNothing ? std::string_view(&letter, 1) : it.mark);

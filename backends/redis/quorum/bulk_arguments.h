@@ -36,6 +36,10 @@ class BulkArguments {
         {static_cast<uint32_t>(bytes_.size()), static_cast<uint32_t>(argument.size())});
     bytes_.append(argument).append("\r\n");
   }
+  /// Adds all arguments of `other`.
+  void add_all(const BulkArguments& other) {
+    for (size_t i = 0; i < other.count(); ++i) add(other[i]);
+  }
   void remove_last() {
     parts_.pop_back();
     bytes_.resize(offset_of(count()));

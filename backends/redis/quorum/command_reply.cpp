@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "backends/redis/quorum/commit_group.h"
+#include "backends/redis/quorum/request_tag.h"
 #include "backends/redis/quorum/script_effects.h"
 #include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/resp_cursor.h"
@@ -62,7 +64,8 @@ void finish_queued_reads(const QuorumCommand& command, const acceptor::Meta& met
   out.append(replies);
 }
 
-/// Converts a command's reply from RESP2 types to RESP3 types. Lua's false stands for nil.
+/// Converts a command's reply from RESP2 types to RESP3 types. Lua's false stands for nil, and
+/// its true for 1.
 void append_retyped(RedisCommand command, std::string_view reply, std::string& out) {
   const bool is_map = command == RedisCommand::kXread || command == RedisCommand::kXreadgroup;
   const bool is_scores = command == RedisCommand::kZmscore || command == RedisCommand::kGeopos;
@@ -78,8 +81,11 @@ void append_retyped(RedisCommand command, std::string_view reply, std::string& o
         out.append(cursor.skip());
         append_retyped(RedisCommand::kUnknown, cursor.skip(), out);
       }
+    } else if (first && element.is_array() && has_order_to_keep(command)) {
+      const bool is_set = command == RedisCommand::kSmembers;
+      wire::append_header(out, is_set ? '~' : '%', is_set ? element.count : element.count / 2);
     } else if (element.type == '#') {
-      out.append("_\r\n");
+      out.append(element.text == "t" ? ":1\r\n" : "_\r\n");
     } else if (is_scores && element.is_bulk()) {
       out.append(",").append(element.text).append("\r\n");
     } else {
@@ -114,6 +120,54 @@ void unwrap_replies(const QuorumCommand& command, std::string_view replies, std:
       out.append(reply);
     }
   }
+}
+
+/// Appends the reply of a member of a commit group, which run.lua has returned as `reply`.
+void finish_member(const QuorumCommand& member, std::string_view reply, std::string& out) {
+  if (member.kind() == QuorumCommand::Kind::kTransaction) return unwrap_replies(member, reply, out);
+  if (member.kind() == QuorumCommand::Kind::kScript)
+    return append_retyped(RedisCommand::kUnknown, reply, out);
+  if (reply.starts_with('(')) {
+    out.append(":").append(reply, 1);
+  } else if (names_its_key(member.id())) {
+    append_with_key(member.key(), reply, out);
+  } else if (reply_in_group_from(member.id()) == acceptor::ReplyFrom::kCommandResp2) {
+    append_retyped(member.id(), reply, out);
+  } else {
+    out.append(reply);
+  }
+}
+
+/// Appends the reply that `recorded` stands for. REQUIRES: `recorded` is not empty.
+void expand_recorded(const QuorumCommand& command, std::string_view recorded, std::string& out) {
+  if (!names_its_key(command.id())) return acceptor::expand_reply(recorded, out);
+  std::string element;
+  acceptor::expand_reply(recorded, element);
+  append_with_key(command.key(), element, out);
+}
+
+/// Works like finish_write(). It takes the server's replies, or else the recorded ones.
+bool finish_group(const QuorumCommand& group, const acceptor::Answer& answer, std::string& out) {
+  wire::RespCursor returned(answer.kind == acceptor::AnswerKind::kOk ? answer.reply : "");
+  wire::RespElement element;
+  const bool is_returned = returned.read(element);
+  std::string_view records = effects_of(answer.meta.reply).reply;
+  GroupReply replies(out);
+  QuorumCommand member;
+  std::string reply;
+  while (replies.count() < group.member_count()) {
+    const auto recorded = take_recorded_reply(records);
+    if (is_returned ? !returned.read(element) : !recorded) break;
+    group.get_member(replies.count(), member);
+    reply.clear();
+    if (is_returned) {
+      finish_member(member, element.count == 0 ? "_\r\n" : returned.skip(), reply);
+    } else if (!recorded->empty()) {
+      expand_recorded(member, *recorded, reply);
+    }
+    replies.add(reply);
+  }
+  return replies.end();
 }
 
 }  // namespace
@@ -163,15 +217,10 @@ bool finish_write(const QuorumCommand& command, const Plan& plan, const acceptor
     out.append(plan.reply);
     return true;
   }
+  if (command.is_commit_group()) return finish_group(command, answer, out);
   const std::string_view recorded = effects_of(answer.meta.reply).reply;
   if (!recorded.empty()) {
-    if (!names_its_key(command.id())) {
-      acceptor::expand_reply(recorded, out);
-      return true;
-    }
-    std::string element;
-    acceptor::expand_reply(recorded, element);
-    append_with_key(command.key(), element, out);
+    expand_recorded(command, recorded, out);
     return true;
   }
   // A replica that only received the state answers OK without a reply.

@@ -212,6 +212,7 @@ void QuorumCommand::clear() {
   watched_keys_.clear();
   step_ = {};
   reading_ = {};
+  group_ = {};
   arguments_.clear();
 }
 
@@ -384,8 +385,9 @@ void QuorumCommand::add_to_confirm(const QueuedCommand& queued) {
 
 std::string_view QuorumCommand::key() const {
   if (has_several_keys_) return cluster::kRecordPrefix;
-  return kind_ == Kind::kScript || touches_no_key() ? std::string_view(script_key_)
-                                                    : arguments_[key_index_];
+  return kind_ == Kind::kScript || is_commit_group() || touches_no_key()
+             ? std::string_view(script_key_)
+             : arguments_[key_index_];
 }
 
 std::vector<std::string_view> QuorumCommand::keys() const {

@@ -48,7 +48,7 @@ struct QueuedCommand {
 
 class QuorumCommand {
  public:
-  enum class Kind : uint8_t { kCommand, kTransaction, kScript, kStep };
+  enum class Kind : uint8_t { kCommand, kTransaction, kScript, kStep, kCommitGroup };
 
   /// Returns the client's error, without '-', if the command is refused; the object is then empty.
   /// Otherwise stores the command. REQUIRES: look_up_quorum_command(args) found `spec` without an
@@ -78,6 +78,20 @@ class QuorumCommand {
     step_ = {step_.kind, id, time_us};
   }
 
+  /// Returns false if the commit group has no room for `command`. Otherwise adds it, or its members
+  /// if it is a group. An empty command becomes a group (commit_group.h). REQUIRES:
+  /// may_join_group(command), and all members have one key.
+  bool add_to_group(const QuorumCommand& command);
+  bool is_commit_group() const { return kind_ == Kind::kCommitGroup; }
+  /// Returns the number of clients' commands that this one stands for.
+  uint32_t member_count() const { return is_commit_group() ? arguments_.count() : 1; }
+  uint32_t write_count() const { return is_commit_group() ? group_.writes : is_read() ? 0 : 1; }
+  /// No further member runs once the replies of a commit group are longer than this many bytes.
+  void set_reply_room(uint32_t bytes) { group_.reply_room = bytes; }
+  uint32_t reply_room() const { return group_.reply_room; }
+  /// Stores the member of a commit group in `out`.
+  void get_member(uint32_t index, QuorumCommand& out) const;
+
   /// Appends the command in the form in which it is forwarded to another proxy.
   void encode(std::string& out) const;
   /// Returns false if `bytes` are not an encoded command.
@@ -90,6 +104,8 @@ class QuorumCommand {
   Kind kind() const { return kind_; }
   QuorumClass quorum_class() const { return class_; }
   bool is_read() const { return class_ == QuorumClass::kRead || reading_.is_read; }
+  /// Returns true for a read, and for a commit group of reads, which is planned like a write.
+  bool changes_nothing() const { return write_count() == 0; }
   /// Returns true if the plan of a write depends on the base state, and false for a blind write.
   bool needs_base() const { return class_ != QuorumClass::kBlind; }
   wire::RedisCommand id() const { return id_; }
@@ -105,8 +121,8 @@ class QuorumCommand {
   size_t size() const { return arguments_.bulks().size(); }
 
   /// From now on no server runs the command: a read takes the whole string, and a write proposes a
-  /// whole state. The encoded form lacks this choice. REQUIRES: is_string_command(id()), and
-  /// the command is single and not coordinated.
+  /// whole state. The encoded form lacks this choice. REQUIRES: is_string_command() holds
+  /// for the command or for each member, and the command is not coordinated.
   void run_in_proxy() { runs_in_proxy_ = true; }
   bool runs_in_proxy() const { return runs_in_proxy_; }
 
@@ -137,6 +153,17 @@ class QuorumCommand {
     uint32_t count = 0;
   };
 
+  /// The encoded form of a commit group lacks these, too. decode() counts the members again.
+  struct Group {
+    uint32_t words = 0;  // at least those that a server gets
+    uint32_t writes = 0;
+    uint32_t reply_room = 0;
+  };
+
+  /// Returns false if the sums would exceed their bounds. Otherwise adds `command` to them.
+  bool count_in_group(const QuorumCommand& command);
+  /// Returns false unless the arguments are the members of a commit group.
+  bool classify_group();
   /// Returns the error if the command is refused. Otherwise appends it and sets `key_index_`.
   std::optional<std::string> add_command(const wire::CommandSpec& spec,
                                          std::span<const std::string_view> args,
@@ -156,11 +183,12 @@ class QuorumCommand {
   bool runs_in_proxy_ = false;
   uint32_t key_index_ = 0;
   uint32_t shown_keys_ = 0;  // kScript: the number of KEYS after the body
-  std::string script_key_;   // the key of a script, or of a transaction that touches_no_key()
+  std::string script_key_;   // of a script, a commit group, or a transaction that touches_no_key()
   std::optional<Watched> watched_;
   std::vector<WatchedKey> watched_keys_;
   Step step_;
   Reading reading_;
+  Group group_;
   BulkArguments arguments_;
 };
 

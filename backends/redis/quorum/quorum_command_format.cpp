@@ -95,12 +95,21 @@ bool is_allowed_with_several_keys(const QuorumCommand& command) {
          std::ranges::none_of(command.watched_keys(), is_reserved, &WatchedKey::name);
 }
 
+bool has_only_allowed_members(const QuorumCommand& group) {
+  QuorumCommand member;
+  for (uint32_t i = 0; i < group.member_count(); ++i) {
+    group.get_member(i, member);
+    if (!is_allowed_to_clients(member)) return false;
+  }
+  return true;
+}
+
 }  // namespace
 
 /// The fields that precede the arguments.
 struct QuorumCommand::Format {
   static void fields(auto& io, base::Is<QuorumCommand> auto& command) {
-    io.choice(command.kind_, Kind::kStep);
+    io.choice(command.kind_, Kind::kCommitGroup);
     io.choice(command.class_, QuorumClass::kState);
     io(command.id_, command.key_index_, command.shown_keys_, command.script_key_, command.watched_);
     io.require(command.id_ < RedisCommand::kUnknown);
@@ -158,6 +167,7 @@ bool QuorumCommand::decode(std::string_view bytes) {
     if (arguments_.count() >= acceptor::kMaxArguments) return fail();
     arguments_.add(bulk.text);
   }
+  if (is_commit_group()) return (!has_prefix && classify_group()) || fail();
   if (has_several_keys_) {  // TransactionPlan relies on valid arguments
     if (kind_ == Kind::kTransaction) classify_reading();
     return is_allowed_to_clients(*this) || fail();
@@ -194,6 +204,7 @@ bool is_allowed_to_clients(const QuorumCommand& command) {
       return command.quorum_class() == QuorumClass::kState &&
              command.shown_keys() <= acceptor::kMaxArguments &&
              (command.id() == RedisCommand::kEval || command.id() == RedisCommand::kEvalRo);
+    case Kind::kCommitGroup: return has_only_allowed_members(command);
     case Kind::kStep: break;
   }
   return false;

@@ -1,29 +1,53 @@
-// The tag of a forwarded write: "R" and the sender's request id, in 8 characters. The key's meta
-// has it before the recorded reply, so that the sender can recognize its write after the owner's
-// death (proxy/quorum/ownership/in_doubt_writes.h).
+// What a key's meta holds so that a sender can recognize its write after the owner's death
+// (proxy/quorum/ownership/in_doubt_writes.h). Neither form has a '|', which the scripts search for.
+//
+//   a forwarded write   "R" id, and then its recorded reply
+//   a commit group      "G" base, for each forward "R" id first count, "/", and then for each
+//   member
+//                       that has run: the size of its recorded reply, ",", and that reply
+//
+// `id` is the sender's request id, in 8 characters. `first` and `count` name its members, in 2
+// each. `base` is the version of the value on which the group has run, or empty if that is not
+// known.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "consensus/base/version.h"
+
 namespace quorate::redis {
 
-inline constexpr size_t kRequestTagBytes = 9;
+/// The bound of the recorded replies of a commit group together. scripts/run.lua has it, too.
+inline constexpr size_t kMaxRecordedReplies = 4096;
 
-/// Appends the tag for the low 48 bits of the id. It has no '|', which the scripts search for.
-inline void append_request_tag(uint64_t request_id, std::string& out) {
-  out.push_back('R');
-  for (size_t i = 1; i < kRequestTagBytes; ++i, request_id >>= 6) {
-    out.push_back(static_cast<char>('0' + (request_id & 63)));
-  }
-}
+/// Appends the tag for the low 48 bits of the id.
+void append_request_tag(uint64_t request_id, std::string& out);
+/// Returns acceptor::Meta::reply without its tags, if it has any.
+std::string_view without_request_tag(std::string_view recorded);
 
-/// Returns acceptor::Meta::reply without its tag, if it has one.
-inline std::string_view without_request_tag(std::string_view recorded) {
-  return recorded.substr(recorded.starts_with('R') ? std::min(recorded.size(), kRequestTagBytes)
-                                                   : 0);
-}
+void begin_group_tags(const std::optional<base::Version>& base, std::string& out);
+void append_group_tag(uint64_t request_id, uint32_t first, uint32_t count, std::string& out);
+void end_group_tags(std::string& out);
+/// Appends the recorded reply of a group's next member, which may be empty.
+void append_recorded_reply(std::string_view recorded, std::string& out);
+/// Returns the next recorded reply of a group and removes it, or nullopt at the end or on bad
+/// input.
+std::optional<std::string_view> take_recorded_reply(std::string_view& replies);
+
+inline bool is_group_record(std::string_view recorded) { return recorded.starts_with('G'); }
+
+/// What the record of a commit group tells about one request.
+struct GroupRecord {
+  /// The version of the value before the group. It is set only if the group has no tag of the
+  /// request.
+  std::optional<base::Version> base;
+  bool has_run = false;      ///< at least the request's first member has run
+  std::string_view replies;  ///< of its members that have run; see take_recorded_reply()
+};
+/// The bytes come from a server. Malformed ones tell nothing. REQUIRES: is_group_record(recorded).
+GroupRecord find_in_group_record(std::string_view recorded, uint64_t request_id);
 
 }  // namespace quorate::redis

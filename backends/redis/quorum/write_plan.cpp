@@ -4,6 +4,7 @@
 #include <charconv>
 #include <limits>
 
+#include "backends/redis/quorum/commit_group.h"
 #include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
@@ -82,30 +83,6 @@ void refuse_expiry(Plan& out, std::string_view command) {
   answer(out, "-ERR invalid expire time in '");
   for (const char c : command) out.reply.push_back(base::ascii_lower(c));
   out.reply.append("' command\r\n");
-}
-
-/// Returns true if the command of a transaction writes the same on every replica that has the base,
-/// and neither reads nor sets a time.
-bool is_the_same_everywhere(const QueuedCommand& queued) {
-  using enum RedisCommand;
-  switch (queued.id) {
-    case kSet:
-      return std::none_of(queued.arguments.begin() + 3, queued.arguments.end(),
-                          [](std::string_view word) { return time_option(word).has_value(); });
-    case kUnknown:
-    case kSetex:
-    case kPsetex:
-    case kGetex:
-    case kExpire:
-    case kPexpire:
-    case kExpireat:
-    case kPexpireat:
-    case kTtl:
-    case kPttl:
-    case kExpiretime:
-    case kPexpiretime: return false;
-    default: return wire::traits_of(queued.id).quorum_class != QuorumClass::kState;
-  }
 }
 
 /// Plans one write on one base state. Each plan_ method fills in the plan.
@@ -203,7 +180,8 @@ void WritePlanner::plan_on_server() {
       out_.reply_from = reply_from(command_.id());
       if (is_waiting_pop(command_.id())) plan_pop();
       break;
-    case Kind::kStep: break;  // proxy/quorum plans it
+    case Kind::kCommitGroup:
+    case Kind::kStep: break;  // they have plans of their own
   }
 }
 
@@ -214,7 +192,7 @@ void WritePlanner::plan_transaction() {
   out_.kind = Plan::Kind::kDelta;
   for (size_t at = 0; at < argument_count();) {
     const QueuedCommand queued = QueuedCommand::next(command_.arguments(), at);
-    if (!is_the_same_everywhere(queued)) out_.kind = Plan::Kind::kState;
+    if (!is_the_same_everywhere(queued.id, queued.arguments)) out_.kind = Plan::Kind::kState;
     if (queued.publishes()) {
       ++messages;
       for (const std::string_view word : queued.arguments) wire::append_bulk(out_.messages, word);
@@ -430,6 +408,28 @@ void WritePlanner::plan_expire() {
 
 }  // namespace
 
+bool is_the_same_everywhere(RedisCommand id, std::span<const std::string_view> words) {
+  using enum RedisCommand;
+  switch (id) {
+    case kSet:
+      return std::none_of(words.begin() + 3, words.end(),
+                          [](std::string_view word) { return time_option(word).has_value(); });
+    case kUnknown:
+    case kSetex:
+    case kPsetex:
+    case kGetex:
+    case kExpire:
+    case kPexpire:
+    case kExpireat:
+    case kPexpireat:
+    case kTtl:
+    case kPttl:
+    case kExpiretime:
+    case kPexpiretime: return false;
+    default: return wire::traits_of(id).quorum_class != QuorumClass::kState;
+  }
+}
+
 void plan_write(const QuorumCommand& command, const BaseState& base, std::string_view read_reply,
                 int64_t now_ms, Plan& out) {
   ASSERT(!command.is_read());
@@ -444,6 +444,7 @@ void plan_write(const QuorumCommand& command, const BaseState& base, std::string
   out.mark.clear();
   out.may_make_key = false;
   out.expires_at_ms = base.present() ? base.expires_at_ms : 0;
+  if (command.is_commit_group()) return plan_group(command, base, read_reply, now_ms, out);
   WritePlanner(command, base, read_reply, now_ms, out).plan();
 }
 

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -70,7 +71,7 @@ struct Plan {
   acceptor::Form form = acceptor::Form::kDeleted;
   acceptor::Type type = acceptor::Type::kNone;
   std::string payload;
-  std::string mark;  ///< Body::kNothing: the mark to record, or empty
+  std::string mark;  ///< Body::kNothing, kCommitGroup: the mark to record, or empty
   /// The client's reply in RESP3, for kReply, kFull and Shape::kFixed.
   std::string reply;
   /// The messages to publish once the plan has succeeded (script_effects.h).
@@ -78,6 +79,10 @@ struct Plan {
   /// The key may exist in the middle of the change, even if it does not at the end.
   bool may_make_key = false;
 };
+
+/// Returns true if the command of a transaction writes the same on every replica that has the base,
+/// and neither reads nor sets a time.
+bool is_the_same_everywhere(wire::RedisCommand id, std::span<const std::string_view> words);
 
 /// Plans the write. `read_reply` is the reply to the previous plan if that was a kRead, else
 /// empty. The caller must first delete an expired base, with a separate version.

@@ -1,15 +1,19 @@
--- Runs a client's transaction or script. ARGV: …, T:S, C, base, expiry, size, the number of the
--- script's KEYS, kind (T transaction, S script, R read-only script), and then:
+-- Runs a client's transaction or script, or a commit group. ARGV: …, T:S, C, base, expiry, size, the
+-- number of the script's KEYS or the bytes that the group's replies have room for, kind
+-- (T transaction, S script, R read-only script, G group), and then:
 --   T     per command a head, such as "N3", and the arguments. The head is the reply letter (as in
 --         delta; K acts as N; P is a PUBLISH, which the owner sends) and the argument count.
 --   S, R  the script's body, KEYS and ARGV.
+--   G     per member a head, such as "T8", and so many words. T, S and R are as above, with one key.
+--         C is a write and Q a read, each as a transaction of one command (commit_group.h).
 -- The commands may read and change the expiry, so the key has a native expiry while they run.
-local is_transaction = ARGV[9] == 'T'
+local is_group = ARGV[9] == 'G'
 local function queued(i) return i + 1, i + tonumber(string.sub(ARGV[i], 2)) end
 -- Where every replica runs the commands, one must not leave out a command that the others run.
-if is_transaction and not is_runner then
-  local i = 10
+if not is_runner and (is_group or ARGV[9] == 'T') then
+  local i, member_end = 10, is_group and 9 or #ARGV
   while i <= #ARGV do
+    if i > member_end then i, member_end = queued(i) end
     local first, last = queued(i)
     if ARGV[i] ~= 'P3' and not is_allowed(first, last) then
       return {'ERR', 'NOPERM the server does not allow ' .. ARGV[first]}
@@ -21,9 +25,10 @@ require_right('PEXPIRETIME', key)
 require_right('PERSIST', key)
 require_right('EXISTS', key)
 local native
-if ARGV[6] ~= '0' and kind ~= '-' then
-  -- The first write, so that it is refused if there is no memory: what follows would not be.
-  redis.call('SET', KEYS[2], meta)
+local expires = ARGV[6] ~= '0' and kind ~= '-'
+-- The first write, so that it is refused if there is no memory: what follows would not be.
+if expires or is_group then redis.call('SET', KEYS[2], meta or '', 'XX') end
+if expires then
   local soonest = math.floor(server_us() / 1000) + 1
   native = math.max(moved(tonumber(ARGV[6]), ahead_ms), soonest)
   -- Exact, as it is compared. Where every replica runs the commands, no server's clock may matter.
@@ -38,20 +43,17 @@ local function end_expiry()
   return digits(math.min(moved(at, -ahead_ms), 2 ^ 63 - 1024))  -- Lua would round beyond 64 bits
 end
 
-if is_transaction then
-  local replies, i = {}, 10
-  while i <= #ARGV do
+-- Runs the commands in ARGV[i..stop]. Returns their replies, each in a table, or nil and a refusal.
+local function run_commands(i, stop)
+  local replies = {}
+  while i <= stop do
     local how = string.sub(ARGV[i], 1, 1)
     local first, last = queued(i)
     redis.setresp((how == 'N' or how == 'K') and 3 or 2)
     local reply = how == 'P' and 0 or in_cluster_time(redis.pcall, unpack(ARGV, first, last))
     if how ~= 'P' then note(reply, unpack(ARGV, first, last)) end
     if type(reply) == 'table' and reply.err then
-      if is_nack(reply.err) then
-        redis.setresp(2)
-        if native then redis.call('PERSIST', key) end
-        return {'ERR', reply.err}
-      end
+      if is_nack(reply.err) and not is_group then return nil, reply.err end
     elseif how == 'V' then
       reply = {big_number = redis.call('GET', key)}
     elseif how == 'F' then
@@ -61,7 +63,15 @@ if is_transaction then
     replies[#replies + 1] = {reply}
     i = last + 1
   end
+  return replies
+end
+if ARGV[9] == 'T' then
+  local replies, refusal = run_commands(10, #ARGV)
   redis.setresp(2)
+  if refusal then
+    if native then redis.call('PERSIST', key) end
+    return {'ERR', refusal}
+  end
   local answer = conclude(end_expiry(), '', '', replies)
   redis.setresp(3)
   return answer
@@ -79,10 +89,9 @@ local one_key = ' append bitcount bitfield bitfield_ro bitpos decr decrby del ex
   'zcard zcount zincrby zlexcount zmscore zpopmax zpopmin zrandmember zrange zrangebylex ' ..
   'zrangebyscore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange ' ..
   'zrevrangebylex zrevrangebyscore zrevrank zscan zscore '
-local names, has_key, has_others = {}, false, false
-for i = 1, tonumber(ARGV[8]) do
-  names[i] = ARGV[10 + i]
-  if names[i] == key then has_key = true else has_others = true end
+local key_count, has_key, has_others = is_group and 1 or tonumber(ARGV[8]), is_group, false
+for i = 1, is_group and 0 or key_count do
+  if ARGV[10 + i] == key then has_key = true else has_others = true end
 end
 -- Other KEYS may only be channels. If one turns out to be a key, the script is undone.
 local before = has_others and real.call('DUMP', key)
@@ -111,11 +120,11 @@ local function are_words(count, words)
   end
   return true
 end
-local has_ended, unnoted = false, 0
-local function confined(call)
+local running, unnoted = nil, 0  -- `running` is where the running script begins in ARGV
+local function confined(call, script, is_read_only)
   return function(name, ...)
     -- Some servers run the metamethods of the reply, after the commit.
-    if has_ended then return end
+    if running ~= script then return end
     local keys = {...}
     -- By a metatable, a script could show one word here and another to the server.
     if not are_words(select('#', ...), keys) then
@@ -137,7 +146,7 @@ local function confined(call)
       if call == real.call then error({err = text}) end
       return {err = text}
     end
-    if ARGV[9] == 'R' and keys[1] and not string.find(reading, command, 1, true) then
+    if is_read_only and keys[1] and not string.find(reading, command, 1, true) then
       local text = 'ERR Write commands are not allowed from read-only scripts.'
       if call == real.call then error({err = text}) end
       return {err = text}
@@ -159,49 +168,107 @@ end
 -- These locals hide every global that leads to the real table. Valkey calls that table `server`.
 local hiding = 'local redis,server,KEYS,ARGV,_G,load,loadstring,getfenv,setfenv,newproxy,debug=' ..
   '(...)(); '
-local body, problem = loadstring(hiding .. ARGV[10], '@user_script')
-if not body then
-  if native then redis.call('PERSIST', key) end
-  return {'ERR', 'ERR Error compiling script (new function): ' .. problem}
+local compiled = {}
+-- Runs the script in ARGV[first..last]. Returns its reply, and true if it cannot be compiled.
+local function run_script(first, last, is_read_only)
+  local body, problem = compiled[ARGV[first]], nil
+  if not body then body, problem = loadstring(hiding .. ARGV[first], '@user_script') end
+  if not body then return {err = 'ERR Error compiling script (new function): ' .. problem}, true end
+  compiled[ARGV[first]] = body
+  local names, arguments, offered = {}, {}, {}
+  for i = 1, key_count do names[i] = ARGV[first + i] end
+  for i = first + key_count + 1, last do arguments[#arguments + 1] = ARGV[i] end
+  for name, value in pairs(redis) do offered[name] = value end
+  offered.call = confined(real.call, first, is_read_only)
+  offered.pcall = confined(real.pcall, first, is_read_only)
+  -- The server's AOF must get the key together with its meta.
+  offered.set_repl = function() end
+  -- The script can also call hand_over, as `...`, but gets nothing: a user's guard hides `offered`.
+  local is_handed_over = false
+  local function hand_over()
+    if is_handed_over then return end
+    is_handed_over = true
+    return offered, offered, names, arguments
+  end
+  local function run()
+    local result = body(hand_over)
+    if offered.wrap_reply then return offered.wrap_reply(result) end  -- latched_script.cpp
+    return result
+  end
+  running = first
+  -- pcall would turn every error into a string, but the reply depends on the error's original type.
+  local _, reply = xpcall(run, function(why)
+    if type(why) == 'table' and why.err then return {err = why.err} end
+    return {err = 'ERR ' .. tostring(why)}
+  end)  -- what it wrote before stays, as it would on a server alone
+  running = nil
+  if unnoted > 0 then effects = false end
+  return reply
 end
-local arguments = {}
-for i = 11 + #names, #ARGV do arguments[#arguments + 1] = ARGV[i] end
-local offered = {}
-for name, value in pairs(redis) do offered[name] = value end
-offered.call, offered.pcall = confined(real.call), confined(real.pcall)
--- The server's AOF must get the key together with its meta.
-offered.set_repl = function() end
--- The script can also call hand_over, as `...`, but gets nothing: a user's guard hides `offered`.
-local is_handed_over = false
-local function hand_over()
-  if is_handed_over then return end
-  is_handed_over = true
-  return offered, offered, names, arguments
+
+-- Returns the replies of the members that have run, each in a table, and their record. The members
+-- run until their replies fill the room. Each replica that runs them must stop at the same member.
+local function run_group()
+  local replies, records, reply_room, record_room, i = {}, {}, tonumber(ARGV[8]), 4096, 10
+  local function take_room(value, depth)
+    reply_room = reply_room - (depth > 8 and math.huge or type(value) == 'string' and #value or 8)
+    if type(value) ~= 'table' then return end
+    for _, inner in next, value do
+      if reply_room < 0 then return end
+      take_room(inner, depth + 1)
+    end
+  end
+  while i <= #ARGV and reply_room >= 0 do
+    local member, first, last = string.sub(ARGV[i], 1, 1), queued(i)
+    local reply
+    if member == 'S' or member == 'R' then
+      reply = run_script(first, last, member == 'R') or nil
+    else
+      reply = run_commands(first, last)
+      if member ~= 'T' then reply = reply[1][1] end
+    end
+    real.setresp(2)
+    take_room(reply, 1)
+    if reply_room < 0 and member == 'Q' and i > 10 then break end  -- as if it had not run
+    local record = member == 'T' and '' or recorded(reply)
+    if record == '' and type(reply) == 'table' then
+      local number, text = member == 'C' and reply.big_number, rawget(reply, 'err')
+      local is_short = type(text) == 'string' and string.find(text, '^%u+ [^%c]*$') and #text <= 128
+      record = number and ':' .. number or is_short and '-' .. text or ''
+    end
+    record_room = record_room - #record
+    if record_room < 0 then record = '' end
+    replies[#replies + 1], records[#records + 1], i = {reply}, #record .. ',' .. record, last + 1
+  end
+  -- A group that only reads has a mark in place of its tags.
+  return replies, string.sub(request_tag, 1, 1) == 'W' and '' or table.concat(records)
 end
-local function run()
-  local result = body(hand_over)
-  if offered.wrap_reply then return offered.wrap_reply(result) end  -- latched_script.cpp
-  return result
+
+local reply, record
+if is_group then
+  reply, record = run_group()
+else
+  local is_invalid
+  reply, is_invalid = run_script(10, #ARGV, ARGV[9] == 'R')
+  real.setresp(2)
+  if is_invalid then
+    if native then redis.call('PERSIST', key) end
+    return {'ERR', reply.err}
+  end
+  if must_undo then
+    real.call('UNLINK', key)
+    if before then real.call('RESTORE', key, '0', before) end
+    return {'ERR', 'CROSSSLOT a script in a pool whose consistency is "quorum" is about exactly one ' ..
+      'key: its other KEYS may only be channels'}
+  end
+  record = recorded(reply)
 end
--- pcall would turn every error into a string, but the reply depends on the error's original type.
-local fine, reply = xpcall(run, function(why)
-  if type(why) == 'table' and why.err then return {err = why.err} end
-  return {err = 'ERR ' .. tostring(why)}
-end)  -- what it wrote before stays, as it would on a server alone
-has_ended = true
-if unnoted > 0 then effects = false end
-real.setresp(2)
-if must_undo then
-  real.call('UNLINK', key)
-  if before then real.call('RESTORE', key, '0', before) end
-  return {'ERR', 'CROSSSLOT a script in a pool whose consistency is "quorum" is about exactly one ' ..
-    'key: its other KEYS may only be channels'}
-end
-local record, messages = recorded(reply), table.concat(bulks)
-local made_key = has_existed and real.call('EXISTS', key) == 0
+local messages, made_key = table.concat(bulks), has_existed and real.call('EXISTS', key) == 0
 if made_key or #messages > 0 then
   record = (made_key and '!1' or '!0') .. #messages .. ':' .. messages .. record
 end
 -- Every read fetches the meta, so a long record is only returned, and not stored.
-if #messages > 1024 then return conclude(end_expiry(), '', record, reply) end
-return conclude(end_expiry(), record, '', reply)
+local is_long = #messages > 1024
+local answer = conclude(end_expiry(), is_long and '' or record, is_long and record or '', reply)
+if is_group then real.setresp(3) end
+return answer

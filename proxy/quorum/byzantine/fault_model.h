@@ -37,13 +37,23 @@ class FaultModel {
   bool waits_for_every_replica() const { return !mac_; }
 
   bool serves(const redis::QuorumCommand& command) const {
-    return trusts_values() ||
-           (command.kind() == redis::QuorumCommand::Kind::kCommand && !command.is_coordinated() &&
-            redis::is_string_command(command.id()) &&
-            command.size() <= limits::kLargestByzantineCommand);
+    if (trusts_values()) return true;
+    if (!command.is_commit_group()) return is_about_string(command);
+    redis::QuorumCommand member;
+    for (uint32_t i = 0; i < command.member_count(); ++i) {
+      command.get_member(i, member);
+      if (!is_about_string(member)) return false;
+    }
+    return true;
   }
 
  private:
+  static bool is_about_string(const redis::QuorumCommand& command) {
+    return command.kind() == redis::QuorumCommand::Kind::kCommand && !command.is_coordinated() &&
+           redis::is_string_command(command.id()) &&
+           command.size() <= limits::kLargestByzantineCommand;
+  }
+
   std::optional<StateMac> mac_;
 };
 

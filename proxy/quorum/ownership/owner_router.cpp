@@ -1,5 +1,7 @@
 #include "proxy/quorum/ownership/owner_router.h"
 
+#include <algorithm>
+
 #include "consensus/base/random.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/limits.h"
@@ -19,6 +21,16 @@ bool is_bound_to_term(const Operation& operation) {
   return operation.command.step().is_bound_to_term();
 }
 
+/// Returns Output::Forwarded::timeout, with which the outcome arrives before the caller's deadline.
+base::Duration timeout_at_owner(const Context& context, const Operation& operation) {
+  const base::Instant due = context.now() + context.time_for_reply();
+  if (operation.caller.deadline >= due + context.forwarded_timeout() ||
+      !context.table().has_commit_groups()) {
+    return {};
+  }
+  return std::max<base::Duration>(operation.caller.deadline - due, std::chrono::milliseconds(1));
+}
+
 }  // namespace
 
 OwnerRouter::OwnerRouter(const OwnerRouterDependencies& dependencies)
@@ -31,6 +43,7 @@ void OwnerRouter::route(Operation& operation) {
   if (is_bound_to_term(operation)) [[unlikely]]
     return run_under_term(operation);
   if (operation.caller.origin == Origin::kExpiry) return run_here(operation);
+  if (dissolves(operation)) return;
   const uint16_t slot = operation.key->slot;
   const Slot& state = slots_[slot];
   cluster::SessionId to = slots_.owner_of(slot);
@@ -65,6 +78,7 @@ void OwnerRouter::route_later(Operation& operation) {
 void OwnerRouter::run_here(Operation& operation) {
   if (is_bound_to_term(operation)) [[unlikely]]
     return run_under_term(operation);
+  if (dissolves(operation)) return;
   const uint16_t slot = operation.key->slot;
   const Slot& state = slots_[slot];
   const bool keeps = state.stage == Slot::Stage::kOwned && !state.is_released;
@@ -80,7 +94,7 @@ void OwnerRouter::run_here(Operation& operation) {
     }
     if (operation.caller.origin == Origin::kForwarded &&
         !may_run_after(operation.identity, {state.term, slots_.counter()})) {
-      return operations_.end_with(operation, End::kNotApplied, kNoReply);
+      return tell_terms(operation);
     }
     operations_.set_executing(operation, true);
     return listener_.execute(operation);
@@ -92,6 +106,32 @@ void OwnerRouter::run_here(Operation& operation) {
   }
   operation.enter<WaitingForSlot>();
   waiting_[slot].push_back(operation.ref());
+}
+
+bool OwnerRouter::may_run_here(const Operation& forwarded) const {
+  const uint16_t slot = forwarded.key->slot;
+  const Slot& state = slots_[slot];
+  return state.stage == Slot::Stage::kOwned && !state.is_released && !context_.is_leaving() &&
+         slots_.owner_of(slot) == context_.self() &&
+         (may_run_after(forwarded.identity, {state.term, slots_.counter()}) ||
+          mutated(Mutation::kMemberUnderAnyTerm));
+}
+
+bool OwnerRouter::dissolves(Operation& operation) {
+  if (operation.identity.is_query) return false;
+  for (const Operation* member = operation.members; member != nullptr; member = member->next) {
+    if (member->caller.origin != Origin::kForwarded || may_run_here(*member)) continue;
+    operations_.end_with(operation, End::kNotApplied, kNoReply);
+    return true;
+  }
+  return false;
+}
+
+void OwnerRouter::tell_terms(Operation& operation) {
+  if (!context_.table().has_commit_groups() || context_.now() < next_term_list_at_)
+    return operations_.end_with(operation, End::kNotApplied, kNoReply);
+  next_term_list_at_ = context_.now() + limits::kTermListPause;
+  operations_.end_with(operation, End::kNotApplied, list_terms(slots_));
 }
 
 void OwnerRouter::run_under_term(Operation& step) {
@@ -135,7 +175,7 @@ void OwnerRouter::on_in_doubt(Operation& operation) {
     return operations_.finish(operation);
   }
   if (!proposal.has_reply) operation.reply.assign(kNoReply);
-  if (operation.caller.origin == Origin::kClient) {
+  if (operation.caller.origin != Origin::kForwarded) {
     operation.identity = {};  // an earlier forward may have had a tag
     return settle_by_version(operation, proposal.version, operation.reply);
   }
@@ -156,7 +196,7 @@ void OwnerRouter::settle_by_version(Operation& operation, const base::Version& v
 void OwnerRouter::on_verdict(Operation& query) {
   operations_.set_executing(query, false);
   const std::string_view record = query.record.empty() ? kNoReply : query.record;
-  if (query.caller.origin == Origin::kClient)
+  if (query.caller.origin != Origin::kForwarded)
     return end_settlement(query, query.attempt.verdict, record);
   operations_.end_with(query, query.attempt.verdict, record);
 }
@@ -175,7 +215,8 @@ void OwnerRouter::end_settlement(Operation& operation, End verdict, std::string_
 }
 
 void OwnerRouter::on_forward(ForwardedCommandId id, const redis::QuorumCommand& command,
-                             base::Term seen, const WriteIdentity& identity) {
+                             base::Term seen, const WriteIdentity& identity,
+                             base::Duration timeout) {
   const std::string_view refused = "-TRYAGAIN the owner of the slot has too much to do\r\n";
   const uint16_t slot =
       context_.has_table() ? context_.table().slot_of(command.key()) : uint16_t{0};
@@ -198,7 +239,9 @@ void OwnerRouter::on_forward(ForwardedCommandId id, const redis::QuorumCommand& 
   }
   Operation& operation = operations_.add(Origin::kForwarded, static_cast<uint64_t>(id), command);
   operation.identity = identity;
-  timers_.arm(Timer::kForwardedDeadline, operation, context_.forwarded_timeout());
+  timers_.arm_deadline(Timer::kForwardedDeadline, operation, context_.forwarded_timeout());
+  if (timeout > base::Duration{} && timeout < context_.forwarded_timeout())
+    timers_.shorten_deadline(operation, timeout);
   const cluster::SessionId owner = slots_.owner_of(slot);
   const bool to_another =
       owner != context_.self() && owner != cluster::SessionId{} && peers_.is_reachable(owner);
@@ -218,7 +261,10 @@ void OwnerRouter::on_forward_reply(ForwardId id, End end, std::string_view reply
   const uint16_t slot = operation.key->slot;
   const bool is_congested = end == End::kNotDelivered && !reply.empty();
   if (is_congested || operation.command.size() > limits::kWarmBytes) peers_.clear_congested(to);
-  if (end != End::kInDoubt && !owner.version.is_zero()) owner_versions_.note(slot, owner);
+  if (end != End::kInDoubt && !owner.version.is_zero()) {
+    if (end == End::kNotApplied) owner_versions_.note_list(reply, owner, context_.table());
+    owner_versions_.note(slot, owner);
+  }
   if (operation.identity.is_query && end != End::kNotOwner && end != End::kNotDelivered) {
     return end_settlement(operation, end, reply);
   }
@@ -246,7 +292,7 @@ void OwnerRouter::on_forward_reply(ForwardId id, End end, std::string_view reply
       return timers_.retry_later(operation);
     case End::kUnknown:
       if (mutated(Mutation::kForwardAgain)) return route(operation);
-      if (operation.command.is_read()) {  // a read applies nothing
+      if (operation.command.changes_nothing()) {  // a read applies nothing
         operations_.fail(operation, "TRYAGAIN there was no room for the reply of the slot's owner");
         return operations_.finish(operation);
       }
@@ -262,7 +308,7 @@ void OwnerRouter::on_forward_reply(ForwardId id, End end, std::string_view reply
 }
 
 void OwnerRouter::on_forward_timeout(Operation& operation) {
-  if (!operation.command.is_read()) return end_lost_write(operation);
+  if (!operation.command.changes_nothing()) return end_lost_write(operation);
   operations_.fail(operation, "TRYAGAIN the owner of the slot did not answer");
   operations_.finish(operation);
 }
@@ -271,7 +317,7 @@ void OwnerRouter::on_peer_lost(cluster::SessionId session) {
   peers_.mark_unreachable(session);
   for (const auto& operation : operations_.all()) {
     if (!operation->is<Forwarded>() || operation->as<Forwarded>().to != session) continue;
-    if (operation->command.is_read() || mutated(Mutation::kForwardAgain)) {
+    if (operation->command.changes_nothing() || mutated(Mutation::kForwardAgain)) {
       route(*operation);
     } else if (WriteIdentity& identity = operation->identity;
                identity.is_set() && !mutated(Mutation::kLostForwardIsFailed)) {
@@ -301,7 +347,8 @@ void OwnerRouter::forward(Operation& operation, cluster::SessionId to) {
   }
   output_.forwarded.push_back({ForwardId{uint64_t{forward_stamp_} << 32 | operation.index}, to,
                                operation.key->slot, slots_[operation.key->slot].seen,
-                               &operation.command, operation.identity});
+                               &operation.command, operation.identity,
+                               timeout_at_owner(context_, operation)});
   if (operation.key->may_have_steps) operations_.wake(*operation.key);
 }
 

@@ -9,9 +9,7 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "backends/redis/quorum/quorum_command.h"
@@ -20,39 +18,10 @@
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/ownership/owner_versions.h"
 #include "proxy/quorum/parts.h"
 
 namespace quorate::quorum {
-
-/// The last version that the owner of each slot has told this worker. A forwarded write names it as
-/// WriteIdentity::after. It is only a hint: the owner refuses a wrong one, and an old one settles
-/// fewer writes.
-class OwnerVersions {
- public:
-  void note(uint16_t slot, const OwnerVersion& told) {
-    slots_.resize(cluster::kSlots);
-    slots_[slot] = {told.version.term, told.worker};
-    if (counters_.size() > cluster::kSlots) counters_.clear();  // some of these owners have ended
-    counters_[{told.version.term.session, told.worker}] = told.version.counter;
-  }
-
-  /// Returns zero if `owner` has told nothing about the slot.
-  base::Version of(uint16_t slot, cluster::SessionId owner) const {
-    if (slots_.empty() || slots_[slot].term.session != cluster::number(owner)) return {};
-    const auto counter = counters_.find({cluster::number(owner), slots_[slot].worker});
-    return {slots_[slot].term, counter != counters_.end() ? counter->second : 0};
-  }
-
- private:
-  struct Owner {
-    base::Term term;
-    uint32_t worker = 0;
-  };
-
-  std::vector<Owner> slots_;  // empty until the first note()
-  // By session and worker. All slots of a worker share its counter.
-  std::map<std::pair<uint32_t, uint32_t>, uint64_t> counters_;
-};
 
 class OwnerRouterListener {
  public:
@@ -83,6 +52,8 @@ class OwnerRouter : OwnerRouterDependencies {
   void route_later(Operation& operation);
   /// Executes the operation on this worker, after taking the slot if necessary.
   void run_here(Operation& operation);
+  /// Returns true if a forwarded command may run now, under this worker's term.
+  bool may_run_here(const Operation& forwarded) const;
   /// Resumes the operations that waited for the slot, which is now owned or lost.
   void release_waiting(uint16_t slot);
   /// Replies CLUSTERDOWN, and offers the slot to a proxy that may reach its servers.
@@ -94,12 +65,16 @@ class OwnerRouter : OwnerRouterDependencies {
   void on_verdict(Operation& query);
 
   void on_forward(ForwardedCommandId id, const redis::QuorumCommand& command, base::Term seen,
-                  const WriteIdentity& identity);
+                  const WriteIdentity& identity, base::Duration timeout);
   void on_forward_reply(ForwardId id, End end, std::string_view reply, const OwnerVersion& owner);
   void on_forward_timeout(Operation& operation);
   void on_peer_lost(cluster::SessionId session);
 
  private:
+  /// Returns true if a commit group had to end, because a forwarded member may no longer run here.
+  bool dissolves(Operation& operation);
+  /// Refuses a forwarded write that names another term, and tells its sender the terms.
+  void tell_terms(Operation& operation);
   void run_under_term(Operation& step);
   void forward(Operation& operation, cluster::SessionId to);
   void end_as_not_owner(Operation& operation);
@@ -113,6 +88,7 @@ class OwnerRouter : OwnerRouterDependencies {
   std::vector<std::vector<OperationRef>> waiting_;  // by slot
   uint32_t forward_stamp_ = 0;
   OwnerVersions owner_versions_;
+  base::Instant next_term_list_at_{};
   uint64_t last_request_id_;  // begins at random, because an observer may have no session
 };
 

@@ -1,5 +1,6 @@
 #include "proxy/quorum/reads/direct_reader.h"
 
+#include <bit>
 #include <string_view>
 #include <utility>
 
@@ -26,18 +27,19 @@ void DirectReader::start(Operation& operation) {
     if (!operation.caller.is_answered) router_.fail_without_quorum(operation);
     return operations_.finish(operation);
   }
-  // Ask just a quorum, or all replicas in a joint phase. The first replica rotates, and replicas
-  // that lost a recent request or are faulty come last.
+  // Ask just a quorum, or all replicas in a joint phase. The first replica rotates. Replicas that
+  // are distant, lost a recent request or are faulty come last.
   unsigned asked = 0;
   const uint32_t first = servers_.next_turn();
   const bool only_one = mutated(Mutation::kReadOne);
+  const ReplicaMask distant = servers_.distant_of(set);
   for (int round = 0; round < 2; ++round) {
     for (uint8_t i = 0; i < set.count; ++i) {
       const auto replica = static_cast<uint8_t>((first + i) % set.count);
-      if ((asked & 1u << replica) != 0 ||
-          servers_.is_read_last(set.replicas[replica]) != (round == 1)) {
-        continue;
-      }
+      if ((asked & 1u << replica) != 0) continue;
+      const bool is_last =
+          (distant & bit_of(replica)) != 0 || servers_.is_read_last(set.replicas[replica]);
+      if (is_last != (round == 1)) continue;
       if (asked != 0 && set.needed_next == 0 &&
           (only_one || set.is_read_quorum(static_cast<ReplicaMask>(asked)))) {
         break;
@@ -45,6 +47,11 @@ void DirectReader::start(Operation& operation) {
       ask(operation, replica, asked == 0);
       asked |= 1u << replica;
     }
+  }
+  for (const uint8_t i : set.each(distant & ~asked)) {
+    if (!servers_.is_measurement_due(set.replicas[i])) continue;
+    requests_.ask(operation, i, acceptor::Read{.configuration = set.configuration},
+                  About::kUnawaited, operation.step);
   }
   if (set.count > set.needed) timers_.arm(Timer::kHedge, operation, limits::kHedgeDelay);
 }
@@ -109,19 +116,26 @@ void DirectReader::judge(Operation& operation) {
   if (find_agreement(operation, false, replica, agreeing)) {
     return conclude(operation, replica, agreeing);
   }
-  if (operation.outstanding() != 0) {
-    // The answers so far disagree. Wait kValueDelay for the slow replicas, then ask the owner.
-    const auto refused = context_.faults().waits_for_every_replica()
-                             ? ReplicaMask{}
-                             : operation.voted(Vote::Kind::kRefused);
-    if (!operation.set.is_read_quorum(static_cast<ReplicaMask>(read | refused))) return;
-    const bool is_late = context_.now() - operation.round().asked_at >= limits::kValueDelay;
+  const ReplicaSet& set = operation.set;
+  const ReplicaMask outstanding = operation.outstanding();
+  const ReplicaMask others = operation.voted(Vote::Kind::kNotAsked);
+  // A quorum that differs has met a write. The owner answers sooner than a distant replica.
+  const bool are_others_distant =
+      set.is_read_quorum(read) && ((outstanding | others) & ~servers_.distant_of(set)) == 0;
+  if (are_others_distant || (outstanding | others) == 0) return leave_to_owner(operation);
+  if (outstanding != 0) {
+    // The answers so far differ or refuse. A replica that takes longer than usual may be frozen.
+    const ReplicaMask refused = operation.voted(Vote::Kind::kRefused);
+    if (!set.is_read_quorum(static_cast<ReplicaMask>(read | refused))) return;
+    const bool is_late = context_.now() - operation.round().asked_at >=
+                         limits::kValueDelay + 3 * servers_.round_trip_of(set, outstanding);
     return is_late ? leave_to_owner(operation) : timers_.judge_later(operation);
   }
-  const ReplicaMask others = operation.voted(Vote::Kind::kNotAsked);
-  if (others == 0) return leave_to_owner(operation);
-  for (const uint8_t i : operation.set.each(others)) ask(operation, i, false);
-  if (!context_.faults().waits_for_every_replica()) timers_.judge_later(operation);
+  // The last replica is in each quorum that can still agree, so its value saves a round trip.
+  const bool wants_value = std::has_single_bit(others);
+  if (wants_value) operation.round().has_value = false;
+  for (const uint8_t i : set.each(others)) ask(operation, i, wants_value);
+  timers_.judge_later(operation);
 }
 
 void DirectReader::conclude(Operation& operation, uint8_t replica, ReplicaMask agreeing) {

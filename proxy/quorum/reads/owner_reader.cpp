@@ -36,9 +36,11 @@ void OwnerReader::start(Operation& operation, int preferred) {
   const ReplicaSet& set = operation.set;
   if (preferred < 0) {
     const uint32_t first = servers_.next_turn();
+    const ReplicaMask distant = servers_.distant_of(set);
     for (uint8_t i = 0; i < set.count && preferred < 0; ++i) {
       const auto replica = static_cast<uint8_t>((first + i) % set.count);
-      if (!servers_.is_avoided(set.replicas[replica])) preferred = replica;
+      if (!servers_.is_avoided(set.replicas[replica]) && (distant & bit_of(replica)) == 0)
+        preferred = replica;
     }
   }
   round.value_replica = static_cast<uint8_t>(preferred < 0 ? 0 : preferred);
@@ -78,6 +80,14 @@ void OwnerReader::ask(Operation& operation, uint8_t replica) {
   requests_.ask_vote(operation, replica, read);
 }
 
+bool OwnerReader::ask_again(Operation& operation) {
+  if (operation.outstanding() == 0 || slots_.is_term_over(operation)) return false;
+  const unsigned failed =
+      operation.voted(Vote::Kind::kRefused) | operation.voted(Vote::Kind::kUnsent);
+  for (const uint8_t i : operation.set.each(failed)) ask(operation, i);
+  return true;
+}
+
 void OwnerReader::on_answer(Operation& operation, uint8_t replica, const acceptor::Answer* answer) {
   Vote& vote = operation.votes[replica];
   vote.is_outstanding = false;
@@ -88,6 +98,7 @@ void OwnerReader::on_answer(Operation& operation, uint8_t replica, const accepto
     switch (answer->kind) {
       case acceptor::AnswerKind::kOk:
         record_read(operation, replica, *answer);
+        former_writes_.note_read(operation, answer->meta);
         if (operation.identity.is_query) look_for_tag(operation, answer->meta);
         break;
       case acceptor::AnswerKind::kTorn: return on_torn_read(operation, replica);
@@ -115,7 +126,9 @@ void OwnerReader::judge(Operation& operation) {
   const ReplicaMask read = operation.voted(Vote::Kind::kRead);
   const bool anybody = read != 0 && mutated(Mutation::kOwnerReadAny);
   if (!operation.set.is_read_quorum(read) && !anybody) {
-    if (operation.outstanding() == 0) timers_.retry_later(operation);
+    const ReplicaMask outstanding = operation.outstanding();
+    if (outstanding == 0 || (read | outstanding) != operation.set.all())
+      timers_.retry_later(operation);
     return;
   }
   uint8_t replica = 0;
@@ -190,6 +203,7 @@ void OwnerReader::conclude(Operation& operation, uint8_t replica, ReplicaMask ag
   const Vote& vote = operation.votes[replica];
   const bool is_present = vote.type != acceptor::Type::kNone;
   Key& key = *operation.key;
+  former_writes_.note_chosen(operation, vote.version);
   const redis::TransactionId* holder = operation.holder_at(replica);
   slots_.locked_keys().note(key.slot, key.name, holder != nullptr);
   const bool is_kept = holder != nullptr && !mutated(Mutation::kExpireLockedKey);

@@ -30,6 +30,7 @@ struct OwnerReaderDependencies {
   Executor& executor_;
   LockWaits& lock_waits_;
   Evidence& evidence_;
+  FormerWrites& former_writes_;
 };
 
 class OwnerReader : OwnerReaderDependencies {
@@ -43,6 +44,9 @@ class OwnerReader : OwnerReaderDependencies {
   /// REQUIRES: they are a quorum, and no proposal of this term can still reach them.
   void withdraw(Operation& operation, ReplicaMask full);
   void ask(Operation& operation, uint8_t replica);
+  /// Returns false if no answer is outstanding, so that the read must begin again. Otherwise asks
+  /// the replicas that have refused once more: the others may be frozen.
+  bool ask_again(Operation& operation);
   void on_answer(Operation& operation, uint8_t replica, const acceptor::Answer* answer);
   /// Stops waiting for slow replicas.
   void on_hedge(Operation& operation);

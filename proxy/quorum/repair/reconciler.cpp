@@ -34,6 +34,7 @@ bool Reconciler::awaits_tiebreaker(const Operation& operation) const {
 
 void Reconciler::reconcile(Operation& operation) {
   operation.attempt.verdict = End::kUnknown;
+  operation.attempt.reconciled = {};
   if (operation.attempt.damage.torn != 0 && !pass_over_torn(operation)) return;
   const Newest newest = newest_of(operation);
   for (const uint8_t i : operation.set.each(newest.refuted)) {
@@ -45,6 +46,7 @@ void Reconciler::reconcile(Operation& operation) {
   if (operation.identity.is_query)
     operation.attempt.verdict = verdict_of(operation, newest.replica);
   const Vote vote = operation.votes[newest.replica];
+  operation.attempt.reconciled = vote.version;
   const std::string mark = mark_to_keep(operation, newest.replica);
   if (vote.type == acceptor::Type::kNone) {
     return proposer_.propose_deleted(operation, Purpose::kReconcile, mark);

@@ -7,6 +7,8 @@
 
 #include "backends/redis/field_script.h"
 #include "backends/redis/lease_script.h"
+#include "backends/redis/quorum/commit_group.h"
+#include "backends/redis/quorum/script_effects.h"
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/fields.h"
 #include "consensus/base/text.h"
@@ -25,9 +27,6 @@ constexpr size_t kKnownUsers = 4096;
 /// A call that has ended a few times may still loop on other data.
 constexpr uint64_t kRareTimes = 16;
 constexpr std::string_view kNameComment = "\n--quorate:";
-/// Precedes kNameComment. It goes on with 1 or 0 for ScriptCall::has_ended, and the user in
-/// hexadecimal digits.
-constexpr std::string_view kCallerComment = "\n--quorate-caller:";
 constexpr std::string_view kDefaultUser = "default";
 
 uint64_t hash_words(uint64_t hash, Arguments words) {
@@ -60,7 +59,8 @@ struct Caller {
   bool has_ended = true;
 };
 
-/// Returns what with_caller() has written into `body`.
+/// Returns what with_caller() has written into `body`: kCallerComment, 1 or 0 for
+/// ScriptCall::has_ended, and the user in hexadecimal digits. kNameComment follows.
 Caller caller_in(std::string_view body) {
   if (given_name(body).empty()) return {};
   body.remove_suffix(kNameComment.size() + relay::kScriptNameSize);
@@ -138,21 +138,28 @@ std::optional<ScriptCall> ScriptCalls::of(const wire::AclUser* user, const wire:
                  user != nullptr ? std::string_view(user->name) : kDefaultUser, now);
 }
 
-std::optional<ScriptCall> ScriptCalls::of(const acceptor::Request& request, base::Instant now) {
+void ScriptCalls::add_calls_in(const acceptor::Request& request, base::Instant now,
+                               std::vector<ScriptCall>& calls) {
+  using enum acceptor::Body;
   const auto* delta = std::get_if<acceptor::Delta>(&request.what);
   if (delta == nullptr ||
-      (delta->body != acceptor::Body::kScript && delta->body != acceptor::Body::kReader)) {
-    return std::nullopt;
+      (delta->body != kScript && delta->body != kReader && delta->body != kCommitGroup)) {
+    return;
   }
   words_.clear();
   wire::RespCursor cursor(delta->arguments);
   for (wire::RespElement word; cursor.read(word);) words_.push_back(word.text);
-  if (words_.size() <= delta->shown_keys) return std::nullopt;
-  const Caller caller = caller_in(words_.front());
-  ScriptCall call = call_of(Given::kBody, words_.front(), Arguments(words_).subspan(1),
-                            delta->shown_keys, caller.user, now);
-  call.has_ended = call.has_ended || caller.has_ended;
-  return call;
+  const auto add = [&](Arguments words, size_t keys) {
+    if (words.size() <= keys) return;
+    const Caller caller = caller_in(words.front());
+    calls.push_back(call_of(Given::kBody, words.front(), words.subspan(1), keys, caller.user, now));
+    calls.back().has_ended |= caller.has_ended;
+  };
+  if (delta->body != kCommitGroup) return add(words_, delta->shown_keys);
+  for (Arguments rest = words_; !rest.empty();) {
+    const PlannedMember member = take_planned_member(rest);
+    if (member.is_script()) add(member.words, 1);
+  }
 }
 
 std::vector<ScriptCall> ScriptCalls::in(const wire::AclUser* user, std::string_view request,

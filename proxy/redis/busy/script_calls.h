@@ -44,7 +44,9 @@ class ScriptCalls {
   /// Returns nullopt if the command calls no script, or is so wrong that no server would run it.
   std::optional<ScriptCall> of(const wire::AclUser* user, const wire::CommandSpec& spec,
                                Arguments arguments, base::Instant now);
-  std::optional<ScriptCall> of(const acceptor::Request& request, base::Instant now);
+  /// Appends the calls of clients' scripts in the request to `calls`.
+  void add_calls_in(const acceptor::Request& request, base::Instant now,
+                    std::vector<ScriptCall>& calls);
   /// Returns the calls of clients' scripts in `request`, which is a command or a transaction.
   std::vector<ScriptCall> in(const wire::AclUser* user, std::string_view request,
                              base::Instant now);

@@ -22,8 +22,8 @@ class ScriptGate {
 
   /// Returns nullopt if the command calls no script, or the gate is not used in the session's pool.
   std::optional<ScriptCall> call_of(const Command& command);
-  std::optional<ScriptCall> call_of(const acceptor::Request& request) {
-    return calls_.of(request, relay_.turn.now());
+  void add_calls_in(const acceptor::Request& request, std::vector<ScriptCall>& calls) {
+    calls_.add_calls_in(request, relay_.turn.now(), calls);
   }
 
   /// `link` is the link that the calls would take, or nullptr if that is not known yet.

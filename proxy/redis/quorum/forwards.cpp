@@ -1,5 +1,7 @@
 #include "proxy/redis/quorum/forwards.h"
 
+#include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "consensus/base/fields.h"
@@ -10,6 +12,7 @@
 namespace quorate::redis {
 
 using quorum::End;
+using namespace std::chrono_literals;
 
 namespace {
 
@@ -17,19 +20,28 @@ constexpr std::string_view kNoRoom = "no room";
 /// Enough for what QuorumCommand::encode() puts before the arguments of most commands.
 constexpr size_t kCommandHeadBytes = 64;
 
-/// After a pool's first rollout, and so only from cluster version 3 on, a command has this byte in
-/// front, and the sender's PoolRuntime::adopted_epoch. No encoded command begins with it.
-constexpr char kHasAdoptedEpoch = 'E';
-struct EpochFormat {};
+/// Optional numbers precede a command, in this order, each after its letter. No encoded command
+/// begins with these letters.
+/// The sender's PoolRuntime::adopted_epoch, after a pool's first rollout (cluster version 3).
+constexpr char kAdoptedEpoch = 'E';
+/// Output::Forwarded::timeout in microseconds (cluster version 4).
+constexpr char kTimeout = 'T';
+struct NumberFormat {};
 
-/// Returns the epoch in front of a command, or 0, and removes it.
-uint64_t take_adopted_epoch(std::string_view& bytes) {
-  if (!bytes.starts_with(kHasAdoptedEpoch)) return 0;
-  base::FieldReader<EpochFormat> reader(bytes.substr(1));
-  uint64_t epoch = 0;
-  reader.unbounded(epoch);
+void append_unless_zero(char letter, uint64_t number, std::string& bytes) {
+  if (number == 0) return;
+  bytes.push_back(letter);
+  base::FieldWriter<NumberFormat>{bytes}(number);
+}
+
+/// Returns the number in front of a command, or 0, and removes it.
+uint64_t take_number(char letter, std::string_view& bytes) {
+  if (!bytes.starts_with(letter)) return 0;
+  base::FieldReader<NumberFormat> reader(bytes.substr(1));
+  uint64_t number = 0;
+  reader.unbounded(number);
   bytes = reader.bad() ? std::string_view() : reader.rest();
-  return epoch;
+  return number;
 }
 
 /// Returns one byte for `end`, followed by the reply.
@@ -76,10 +88,8 @@ void Forwards::send(const QuorumPool& pool, const quorum::Output::Forwarded& for
                     .seen = forwarded.seen};
   forward.identity = forwarded.identity;
   forward.bytes.reserve(forwarded.command->size() + kCommandHeadBytes);
-  if (const uint64_t epoch = relay_.pools[pool.id].adopted_epoch; epoch != 0) {
-    forward.bytes.push_back(kHasAdoptedEpoch);
-    base::FieldWriter<EpochFormat>{forward.bytes}(epoch);
-  }
+  append_unless_zero(kAdoptedEpoch, relay_.pools[pool.id].adopted_epoch, forward.bytes);
+  append_unless_zero(kTimeout, static_cast<uint64_t>(forwarded.timeout / 1us), forward.bytes);
   forwarded.command->encode(forward.bytes);
   forward.is_local = forwarded.to == relay_.pools.plan().session;
   relay_.turn.forwards.push_back(std::move(forward));
@@ -103,7 +113,9 @@ void Forwards::on_forward(const relay::Forward& forward) {
   ForwardedCommand& forwarded_command = forwarded_commands_.emplace(forward);
   const base::SlabId id = forwarded_command.id;
   std::string_view bytes = forward.bytes;
-  forwarded_command.adopted_epoch = take_adopted_epoch(bytes);
+  forwarded_command.adopted_epoch = take_number(kAdoptedEpoch, bytes);
+  const std::chrono::microseconds timeout(
+      std::min<uint64_t>(take_number(kTimeout, bytes), UINT32_MAX));
   if (pool != nullptr) {
     forwarded_command.pool = pool->id;
     // The sender tries again, and may have adopted the change by then.
@@ -128,7 +140,8 @@ void Forwards::on_forward(const relay::Forward& forward) {
                             "-NOPERM an observer may not forward this command\r\n");
   }
   pools_.coordinator_of(*pool).on_forward(quorum::ForwardedCommandId{number_of(id)}, command_,
-                                          forward.header.seen, forward.identity, pools_.now());
+                                          forward.header.seen, forward.identity, timeout,
+                                          pools_.now());
   if (command_.size() > quorum::limits::kWarmBytes) base::release(command_);
 }
 

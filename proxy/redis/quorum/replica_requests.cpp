@@ -148,12 +148,12 @@ void ReplicaRequests::report_unsent() {
   }
 }
 
-bool ReplicaRequests::admits_script(const QuorumPool& pool, link::Link& link,
-                                    const BatchedRequest& request) {
-  relay::SendDecision decision =
-      gate_.admit(*relay_.pools[pool.id].plan, {&*request.script, 1}, &link);
+bool ReplicaRequests::admits_scripts(const QuorumPool& pool, link::Link& link, const Batch& batch,
+                                     const BatchedRequest& request) {
+  const auto calls = std::span(batch.scripts).subspan(request.first_script, request.scripts);
+  relay::SendDecision decision = gate_.admit(*relay_.pools[pool.id].plan, calls, &link);
   if (decision.passes()) {
-    gate_.note_next(link, {&*request.script, 1});
+    gate_.note_next(link, calls);
     return true;
   }
   stopped_.emplace_back(request.id, std::move(decision.refusal));
@@ -242,12 +242,15 @@ void ReplicaRequests::add(QuorumPool& pool, cluster::BackendSerial backend,
   acceptor::encode(request, batch.bytes);
   open.expected = acceptor::expected_of(request);
   open.replies_left = open.expected.replies;
+  const size_t first_script = batch.scripts.size();
+  gate_.add_calls_in(request, batch.scripts);
   batch.requests.push_back({.id = open.id,
                             .replies = open.expected.replies,
                             .size = batch.bytes.size() - begin,
                             .is_write = is_write,
                             .is_alone = is_alone,
-                            .script = gate_.call_of(request)});
+                            .first_script = first_script,
+                            .scripts = batch.scripts.size() - first_script});
 }
 
 void ReplicaRequests::add_read(QuorumPool& pool, Batch& batch, const acceptor::Request& request,
@@ -294,6 +297,7 @@ void ReplicaRequests::send(QuorumPool& pool) {
     send_requests(pool, batch, link);
     batch.refusal.reset();
     batch.requests.clear();
+    batch.scripts.clear();
     batch.bytes.clear();
     if (batch.bytes.capacity() > quorum::limits::kWarmBytes) base::release(batch.bytes);
   }
@@ -340,7 +344,7 @@ void ReplicaRequests::send_requests(QuorumPool& pool, Batch& batch, link::Link* 
     } else if (is_barred || !link->has_room() ||
                (backend.request_fault() && fails_by_drill(relay_, backend))) {
       unsent_.push_back(request.id);
-    } else if (!request.script || admits_script(pool, *link, request)) {
+    } else if (request.scripts == 0 || admits_scripts(pool, *link, batch, request)) {
       if (request.is_write) batch.fence.note_sent(open_.find(request.id)->writes, link->opening());
       if (request.is_alone) add_sync_marker();
       send_on_quorum_link(relay_, *this, *link, bytes, request.id, request.replies);

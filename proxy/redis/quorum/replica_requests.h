@@ -96,11 +96,13 @@ class ReplicaRequests final : public Receiver {
     size_t values = 1;  ///< the values that its replies may hold
     bool is_write = false;
     bool is_alone = false;  ///< gets its own sync markers, so a wrong reply fails no other request
-    std::optional<ScriptCall> script{};
+    size_t first_script = 0;  ///< its share of Batch::scripts
+    size_t scripts = 0;
   };
   /// The unsent requests for one replica, and what is known about its fence.
   struct Batch {
     cluster::BackendSerial backend{};
+    std::vector<ScriptCall> scripts;
     std::optional<bool> has_room;  ///< the link's state, checked once per turn
     std::vector<BatchedRequest> requests;
     std::string bytes;        ///< the encoded `requests`
@@ -144,7 +146,8 @@ class ReplicaRequests final : public Receiver {
   void on_too_large(AcceptorRequest& open);
   /// Returns false if the script must not be sent. report_unsent() then answers in the server's
   /// place.
-  bool admits_script(const QuorumPool& pool, link::Link& link, const BatchedRequest& request);
+  bool admits_scripts(const QuorumPool& pool, link::Link& link, const Batch& batch,
+                      const BatchedRequest& request);
   void on_lost(base::SlabId id, bool certainly_not_sent);
 
   Core& relay_;

@@ -97,6 +97,23 @@ inline constexpr std::array kQuorumFaults = {
           "a write runs again because a later write has replaced it", "steady"),
     Fault(quorum::Mutation::kUnsettledIsFailed, "unsettled_is_failed",
           "a write is reported as failed because its settlement has failed", "steady"),
+    // Commit groups.
+    Fault(quorum::Mutation::kMembersOfUnknownGroupRunAgain, "members_of_unknown_group_run_again",
+          "the members of a group with an unknown outcome run again", "hot"),
+    Fault(quorum::Mutation::kMemberFailsWhileGroupRuns, "member_fails_while_group_runs",
+          "a member is reported as failed at its deadline although its group may be applied",
+          "hot"),
+    Fault(quorum::Mutation::kMembersReturnOutOfOrder, "members_return_out_of_order",
+          "the members that have not run return to the queue in another order", "hot"),
+    Fault(quorum::Mutation::kUnrunMemberSucceeds, "unrun_member_succeeds",
+          "a member that has not run gets the reply of the last one that has", "hot"),
+    Fault(quorum::Mutation::kMemberUnderAnyTerm, "member_under_any_term",
+          "a forwarded write joins a group under another term than its sender knows", "hot"),
+    Fault(quorum::Mutation::kUntaggedIsUnapplied, "untagged_is_unapplied",
+          "a write runs again because the last group lacks it, although an earlier one had it",
+          "hot"),
+    Fault(quorum::Mutation::kSettleByUnchosenRecord, "settle_by_unchosen_record",
+          "a write is settled by the record of a group that was never chosen", "hot"),
     // Joint phases.
     Fault(quorum::Mutation::kSkipJoint, "skip_joint", "asks only the old replicas", "steady"),
     // Sweeps.

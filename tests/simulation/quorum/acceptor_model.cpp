@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "backends/redis/quorum/batches.h"
+#include "backends/redis/quorum/commit_group.h"
+#include "backends/redis/quorum/request_tag.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/assert.h"
@@ -24,8 +26,9 @@ bool is(std::string_view word, std::string_view name) {
 }
 
 bool only_reads_value(std::string_view command) {
-  constexpr std::array kReads = {"get",     "strlen", "llen",      "lrange",   "hget",  "hlen",
-                                 "hgetall", "scard",  "sismember", "smembers", "exists"};
+  constexpr std::array kReads = {"get",       "strlen",   "llen",    "lrange",
+                                 "hget",      "hlen",     "hgetall", "scard",
+                                 "sismember", "smembers", "exists",  "pexpiretime"};
   return std::ranges::any_of(kReads, [command](const char* name) { return is(command, name); });
 }
 
@@ -55,6 +58,23 @@ std::string recorded_of(std::string_view resp) {
       return element.text.size() <= kMaxRecordedReply ? "$" + std::string(element.text) : "";
     default: return "";
   }
+}
+
+/// Adds a command to the effects of a runner.
+void note(std::span<const std::string_view> command, std::vector<std::string>& effects) {
+  effects.push_back(std::to_string(command.size()));
+  effects.insert(effects.end(), command.begin(), command.end());
+}
+
+/// Returns the room that a reply takes in a commit group, as scripts/run.lua counts it.
+int64_t room_of(std::string_view reply) {
+  int64_t room = 0;
+  wire::RespCursor cursor(reply);
+  for (wire::RespElement it; cursor.read(it);) {
+    const bool is_in_table = it.type == '+' || it.type == '-' || it.type == '(';
+    room += it.is_bulk() ? std::ssize(it.text) : is_in_table ? 8 + std::ssize(it.text) : 8;
+  }
+  return room;
 }
 
 }  // namespace
@@ -264,10 +284,6 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
   if (it.body == Body::kEffects) return replay(target, it);
   const std::string measured_before = measure(key);
   std::vector<std::string> effects;
-  const auto note = [&effects](std::span<const std::string_view> command) {
-    effects.push_back(std::to_string(command.size()));
-    effects.insert(effects.end(), command.begin(), command.end());
-  };
   std::string recorded;
   int64_t expires_at_ms = it.expires_at_ms;
   text_.clear();
@@ -276,8 +292,10 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
   const bool transaction = it.body == Body::kTransaction;
   const bool begins_without_memory =
       it.body == Body::kNothing ? !it.mark.starts_with('L')
-                                : takes_no_memory(args[transaction ? 1 : 0]) &&
-                                      !(transaction && before.present() && it.expires_at_ms != 0);
+      : it.body == Body::kCommitGroup
+          ? false
+          : takes_no_memory(args[transaction ? 1 : 0]) &&
+                !(transaction && before.present() && it.expires_at_ms != 0);
   const bool takes_none = begins_without_memory || is_locked(key);
   if (const Answer nack = refuse_writes(takes_none); nack.kind != AnswerKind::kOk) return nack;
   switch (it.body) {
@@ -290,47 +308,19 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
         answer.reply = text_;
         return answer;
       }
-      note(args);
+      note(args, effects);
       recorded = recorded_of(reply);
       if (recorded.empty()) text_ = reply;
       break;
     }
-    case Body::kTransaction: {
-      size_t commands = 0;
-      std::string replies;
-      if (!before.present()) expires_at_ms = 0;
-      for (size_t i = 0; i < args.size(); ++commands) {
-        const auto count = base::parse_integer<size_t>(args[i].substr(1));
-        ASSERT(count);
-        const auto command = std::span(args).subspan(i + 1, *count);
-        std::string reply = ":0\r\n";
-        if (is(command[0], "pexpiretime")) {
-          ASSERT(expires_at_ms == 0);  // the model has no clock
-          reply = data_.contains(key) ? ":-1\r\n" : ":-2\r\n";
-        } else if (args[i][0] != 'P') {
-          reply = run_command(data_, command);
-          if (reply[0] != '-' && !only_reads_value(command[0])) note(command);
-        }
-        if (!data_.contains(key) || is(command[0], "set")) expires_at_ms = 0;
-        const bool integer = args[i][0] == 'V' || args[i][0] == 'F';
-        if (reply[0] == '_') {
-          replies += "*0\r\n";
-        } else {
-          replies += "*1\r\n" + reply;
-          if (integer && reply[0] == ':') replies[replies.size() - reply.size()] = '(';
-        }
-        i += 1 + *count;
-      }
-      wire::append_array(text_, commands);
-      text_ += replies;
+    case Body::kTransaction:
+      text_ = run_queued(key, args, it.now_us, expires_at_ms, effects);
       break;
-    }
     case Body::kScript:
-      data_.insert_or_assign(
-          key, Value("run " + std::to_string(++runs_) + " of " + to_text(incarnation_)));
-      note(std::array<std::string_view, 3>{"SET", key, std::get<std::string>(data_.at(key))});
+      run_script(key, effects);
       recorded = ":1";
       break;
+    case Body::kCommitGroup: recorded = run_group(key, it, expires_at_ms, effects); break;
     case Body::kReader:
     case Body::kEffects: ASSERT(false);
   }
@@ -350,6 +340,67 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
   answer.reply = text_;
   if (it.largest_whole != 0) bring_result(target, it, measured_before, effects, answer);
   return answer;
+}
+
+void AcceptorModel::run_script(const std::string& key, std::vector<std::string>& effects) {
+  const std::string value = "run " + std::to_string(++runs_) + " of " + to_text(incarnation_);
+  data_.insert_or_assign(key, Value(value));
+  note(std::array<std::string_view, 3>{"SET", key, value}, effects);
+}
+
+std::string AcceptorModel::run_queued(const std::string& key, Words words, int64_t now_us,
+                                      int64_t& expires_at_ms, std::vector<std::string>& effects) {
+  size_t commands = 0;
+  std::string replies;
+  for (; !words.empty(); ++commands) {
+    const auto [how, command] = redis::take_planned_member(words);
+    if (!data_.contains(key)) expires_at_ms = 0;
+    std::string reply =
+        how == 'P' ? ":0\r\n" : run_with_expiry(data_, command, now_us / 1000, expires_at_ms);
+    const bool is_set = is(command[0], "set");
+    if (is_set) {
+      std::vector<std::string_view> plain = {"SET", key, command[2]};
+      if (is(command.back(), "nx")) plain.push_back("nx");
+      note(plain, effects);
+    }
+    if ((is_set && command.size() > 3) || is(command[0], "pexpireat")) {
+      if (!data_.contains(key)) note(std::array<std::string_view, 2>{"DEL", key}, effects);
+    } else if (!is_set && how != 'P' && reply[0] != '-' && !only_reads_value(command[0])) {
+      note(command, effects);
+    }
+    if (reply[0] == ':' && (how == 'V' || how == 'F')) reply[0] = '(';
+    replies += reply[0] == '_' ? "*0\r\n" : "*1\r\n" + reply;
+  }
+  return "*" + std::to_string(commands) + "\r\n" + replies;
+}
+
+std::string AcceptorModel::run_group(const std::string& key, const Delta& it,
+                                     int64_t& expires_at_ms, std::vector<std::string>& effects) {
+  const std::vector<std::string_view> args = bulks(it.arguments);
+  std::string replies, record;
+  size_t count = 0;
+  int64_t room = it.reply_room;
+  for (Words rest = args; !rest.empty() && room >= 0; ++count) {
+    const redis::PlannedMember member = redis::take_planned_member(rest);
+    std::string wrapped = "*1\r\n:1\r\n";
+    if (member.is_script()) {
+      run_script(key, effects);
+    } else {
+      wrapped = run_queued(key, member.words, it.now_us, expires_at_ms, effects);
+      wrapped = member.letter == 'T' ? "*1\r\n" + wrapped : wrapped.substr(4);
+    }
+    const std::string reply = wrapped.size() == 4 ? "_\r\n" : wrapped.substr(4);
+    room -= room_of(reply);
+    if (room < 0 && member.letter == 'Q' && count > 0) break;
+    replies += wrapped;
+    const std::string line = reply.substr(1, reply.size() - 3);
+    redis::append_recorded_reply(reply[0] == '('   ? ":" + line
+                                 : reply[0] == '-' ? "-" + line
+                                                   : recorded_of(reply),
+                                 record);
+  }
+  text_ = "*" + std::to_string(count) + "\r\n" + replies;
+  return it.mark.starts_with('W') ? "" : record;
 }
 
 void AcceptorModel::bring_result(const Target& target, const Delta& it,
@@ -395,7 +446,9 @@ Answer AcceptorModel::replay(const Target& target, const Delta& it) {
     const auto count = base::parse_integer<size_t>(args[i]);
     ASSERT(count);
     const auto command = std::span(args).subspan(i + 1, *count);
-    if (is(command[0], refused_in_effects_) || run_command(data_, command)[0] == '-') {
+    int64_t no_expiry = 0;
+    if (is(command[0], refused_in_effects_) ||
+        run_with_expiry(data_, command, 0, no_expiry)[0] == '-') {
       return i == 3 ? refusal : drop_value();
     }
     i += 1 + *count;

@@ -107,6 +107,15 @@ class AcceptorModel {
   Answer on(const Target& target, const redis::acceptor::CopyKeys& it);
   Answer on(const Target& target, const redis::acceptor::Purge& it);
   Answer on(const Target& target, const redis::acceptor::RaiseWatermark& it);
+  using Words = std::span<const std::string_view>;
+  /// Stands for any script: it writes a value that no other run writes.
+  void run_script(const std::string& key, std::vector<std::string>& effects);
+  /// Runs the commands of a transaction, and returns their replies as scripts/run.lua does.
+  std::string run_queued(const std::string& key, Words words, int64_t now_us,
+                         int64_t& expires_at_ms, std::vector<std::string>& effects);
+  /// Returns the recorded replies of a commit group, and leaves its replies in `text_`.
+  std::string run_group(const std::string& key, const redis::acceptor::Delta& it,
+                        int64_t& expires_at_ms, std::vector<std::string>& effects);
   /// Returns kOk with `text_` as a list of so many elements.
   Answer list_of(size_t elements) const;
   /// Returns the key's meta in its stored form, or "" if the key is blank.

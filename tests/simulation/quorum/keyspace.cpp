@@ -274,6 +274,33 @@ std::string run_command(Keyspace& keys, std::span<const std::string_view> argume
   return Interpreter(keys, arguments).run();
 }
 
+std::string run_with_expiry(Keyspace& keys, std::span<const std::string_view> arguments,
+                            int64_t now_ms, int64_t& expires_at_ms) {
+  const auto is = [&](size_t i, const char* word) {
+    return equal_ignoring_case(arguments[i], word);
+  };
+  const std::string key(arguments[1]);
+  const bool was_there = keys.contains(key);
+  const size_t last = arguments.size() - 1;
+  std::string reply = was_there ? ":1\r\n" : ":0\r\n";
+  std::string_view time;
+  if (is(0, "pexpiretime")) {
+    return ":" + std::to_string(!was_there ? -2 : expires_at_ms == 0 ? -1 : expires_at_ms) + "\r\n";
+  }
+  if (is(0, "pexpireat")) {
+    time = arguments[2];
+  } else {
+    if (is(0, "set") && last > 2 && is(last, was_there ? "nx" : "xx")) return "_\r\n";
+    reply = run_command(keys, arguments);
+    if (is(0, "set")) expires_at_ms = 0;
+    if (is(0, "set") && last > 3) time = arguments[4];
+  }
+  if (!time.empty()) expires_at_ms = base::parse_integer<int64_t>(time).value();
+  if (!time.empty() && expires_at_ms <= now_ms) keys.erase(key);
+  if (!keys.contains(key)) expires_at_ms = 0;
+  return reply;
+}
+
 char letter_of(const Value& value) { return "slhe"[value.index()]; }
 
 std::string dump_of(const Value& value) {

@@ -23,6 +23,10 @@ using Keyspace = std::map<std::string, Value>;
 
 /// Returns the RESP3 reply. A command that fails changes nothing. REQUIRES: a supported command.
 std::string run_command(Keyspace& keys, std::span<const std::string_view> arguments);
+/// Works like run_command(), and also knows PEXPIREAT, PEXPIRETIME, and SET with PXAT, NX or XX.
+/// `expires_at_ms` is the key's expiry, or 0.
+std::string run_with_expiry(Keyspace& keys, std::span<const std::string_view> arguments,
+                            int64_t now_ms, int64_t& expires_at_ms);
 /// Returns true if a server that is out of memory still runs the command.
 bool takes_no_memory(std::string_view command);
 

@@ -40,6 +40,11 @@ quorum::Now World::now_of(const Proxy& proxy) const {
   return {now(), since_start + kWallEpoch + base::WallTime(proxy.skew_us)};
 }
 
+Duration World::distance(uint32_t proxy, uint32_t backend) const {
+  const bool is_far = (proxy == profile_.distant_proxy) != (backend == profile_.distant_backend);
+  return std::chrono::microseconds(is_far && !is_calm_ ? profile_.distance_us : 0);
+}
+
 void World::on_proxy(uint32_t proxy, std::function<void(Proxy&)> what) {
   on_proxy_later(proxy, proxies_[proxy].life, now(), std::move(what));
 }
@@ -113,7 +118,7 @@ void World::send(uint32_t proxy, quorum::RequestId id, cluster::BackendSerial se
   }
   connection.unanswered.push_back(id);
   // Writes stay in order. Reads may overtake the batched ones, and batched reads may fall behind.
-  Instant arrives = std::max(connection.last_there, now() + delay());
+  Instant arrives = std::max(connection.last_there, now() + delay() + distance(proxy, backend));
   if (!acceptor::only_reads(request)) arrives = std::max(arrives, connection.last_batched_there);
   if (acceptor::Writes::kind_of(request)) {
     connection.last_batched_there = arrives;
@@ -182,7 +187,8 @@ void World::arrive(const Journey& journey, bool is_late) {
 
 void World::send_back(const Journey& journey, std::shared_ptr<OwnedAnswer> answer, Duration wait) {
   Connection& connection = proxies_[journey.proxy].connections[journey.backend];
-  connection.last_back = std::max(connection.last_back, now() + delay());
+  connection.last_back =
+      std::max(connection.last_back, now() + delay() + distance(journey.proxy, journey.backend));
   if (answer == nullptr) wait = std::chrono::microseconds(profile_.timeout_us);
   on_proxy_later(journey.proxy, journey.life, connection.last_back + wait,
                  [this, journey, answer = std::move(answer)](Proxy& it) {
@@ -300,15 +306,16 @@ void World::forward(uint32_t index, const quorum::Output::Forwarded& forwarded) 
       profile_.lost_forwards != 0 && !is_calm_ && random_.below(100) < profile_.lost_forwards;
   at(is_struck ? strike_forward(index, to, last) : last,
      [this, index, to, forwarded_command, epoch = between.epoch, to_life = proxies_[to].life,
-      seen = forwarded.seen, identity = forwarded.identity, command = *forwarded.command] {
+      seen = forwarded.seen, identity = forwarded.identity, timeout = forwarded.timeout,
+      command = *forwarded.command] {
        PeerLink& now_between = link(index, to);
        const bool is_late = !now_between.up || now_between.epoch != epoch;
        if (is_late && random_.below(2) == 0) return;  // the connection was cut meanwhile
        if (is_late) ++counts_[Count::kLateForwards];
        on_proxy_later(to, to_life, now(),
-                      [this, forwarded_command, seen, identity, command](Proxy& it) {
+                      [this, forwarded_command, seen, identity, timeout, command](Proxy& it) {
                         it.coordinator->on_forward(quorum::ForwardedCommandId{forwarded_command},
-                                                   command, seen, identity, now_of(it));
+                                                   command, seen, identity, timeout, now_of(it));
                       });
      });
 }

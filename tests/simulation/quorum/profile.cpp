@@ -49,6 +49,10 @@ Profile general(base::Random& random) {
   profile.late_news = draw.small(12, 60);
   profile.part_size = random.below(2) == 0 ? 20 : 0;
   if (profile.part_size != 0 && profile.faults % 4 == 3) profile.part_size = 2;
+  profile.distant_backend = static_cast<uint32_t>(random.below(5));
+  profile.distant_proxy = static_cast<uint32_t>(random.below(8));
+  profile.distance_us = draw.one_of(0, 0, 0, 2000, 15'000);
+  profile.group_reply_bytes = draw.small(1 << 16, 1 << 16, 40, 12);
   return profile;
 }
 
@@ -146,6 +150,27 @@ Profile lists(base::Random& random) {
   return profile;
 }
 
+void crowd_one_key(base::Random& random, Profile& profile) {
+  Draw draw(random);
+  profile.clients = static_cast<uint32_t>(random.between(3, 6));
+  profile.depth = draw.small(1, 2, 3);
+  profile.delay_us = draw.one_of(2000, 5000, 15'000);
+  profile.think_us = profile.delay_us * draw.one_of(1, 2, 4);
+}
+
+Profile hot(base::Random& random) {
+  Draw draw(random);
+  Profile profile = one_key_on_three(random);
+  crowd_one_key(random, profile);
+  profile.spares = draw.small(0, 1);
+  profile.proxies = draw.small(2, 3, 4, 4);
+  profile.operations = static_cast<uint32_t>(random.between(20, 40));
+  profile.faults = draw.small(2, 5, 12);
+  profile.fault_us = draw.one_of(20'000, 60'000, 300'000);
+  profile.reads = draw.small(10, 30);
+  return profile;
+}
+
 Profile byzantine(base::Random& random) {
   Draw draw(random);
   Profile profile = general(random);
@@ -161,6 +186,7 @@ Profile byzantine(base::Random& random) {
   profile.sweep_pause_us =
       random.below(8) == 0 ? 20'000 : draw.one_of(300'000, 1'000'000, 3'000'000);
   profile.part_size = 0;
+  if (profile.keys == 1 && random.below(2) == 0) crowd_one_key(random, profile);
   profile.shares = {.alone = 1};
   profile.forgets_idle_keys = random.below(4) == 0;
   profile.rests = random.below(4) == 0;
@@ -178,6 +204,7 @@ Profile draw_by(base::Random& random, Mix mix) {
     case Mix::kDuels: return duels(random);
     case Mix::kExpiry: return expiry(random);
     case Mix::kLists: return lists(random);
+    case Mix::kHot: return hot(random);
     case Mix::kByzantine: return byzantine(random);
     default: return general(random);
   }
@@ -185,8 +212,8 @@ Profile draw_by(base::Random& random, Mix mix) {
 
 Profile draw_workload(base::Random& random, Mix mix) {
   if (mix == Mix::kAny) {
-    const Mix list[] = {Mix::kGeneral, Mix::kGeneral, Mix::kForgetting, Mix::kSteady,
-                        Mix::kSteady,  Mix::kDuels,   Mix::kExpiry,     Mix::kLists};
+    const Mix list[] = {Mix::kGeneral, Mix::kGeneral, Mix::kForgetting, Mix::kSteady, Mix::kSteady,
+                        Mix::kDuels,   Mix::kExpiry,  Mix::kLists,      Mix::kHot,    Mix::kHot};
     mix = list[random.below(std::size(list))];
   }
   Profile profile = draw_by(random, mix);
@@ -221,6 +248,7 @@ Profile flawless(base::Random& random) {
   profile.delay_us = Draw(random).one_of(200, 1000);
   profile.think_us = Draw(random).one_of(100, 3000, 20'000);
   profile.faults = profile.slow_ppm = profile.late_news = 0;
+  profile.distance_us = 0;
   profile.sweep_pause_us = Draw(random).one_of(20'000, 300'000);
   profile.is_flawless = true;
   return profile;
@@ -378,11 +406,12 @@ std::string describe(const Profile& p) {
          text("backends", p.backends) + text("spares", p.spares) + text("proxies", p.proxies) +
          text("clients", p.clients) + text("keys", p.keys) + text("operations", p.operations) +
          text("depth", p.depth) + text("delay_us", p.delay_us) + text("think_us", p.think_us) +
-         text("faults", p.faults) + weights + text("slow_ppm", p.slow_ppm) +
-         text("reads", p.reads) + text("deletes", p.deletes) + text("expiring", p.expiring) +
-         text("transactions", p.transactions) + text("rests", p.rests) +
-         text("slow_slot_requests", p.has_slow_slot_requests) + text("record_keys", p.record_keys) +
-         text("strikes", p.strikes) + text("part_size", static_cast<int64_t>(p.part_size));
+         text("distance_us", p.distance_us) + text("faults", p.faults) + weights +
+         text("slow_ppm", p.slow_ppm) + text("reads", p.reads) + text("deletes", p.deletes) +
+         text("expiring", p.expiring) + text("transactions", p.transactions) +
+         text("rests", p.rests) + text("slow_slot_requests", p.has_slow_slot_requests) +
+         text("record_keys", p.record_keys) + text("strikes", p.strikes) +
+         text("part_size", static_cast<int64_t>(p.part_size));
 }
 
 }  // namespace quorate::quorum_simulation

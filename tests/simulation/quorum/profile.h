@@ -25,6 +25,7 @@ enum class Mix : uint8_t {
   kDuels,       ///< several proxies write one key at the same time
   kExpiry,      ///< keys expire soon, and clocks differ
   kLists,       ///< a list grows on a slow network, so that it is often being transferred
+  kHot,         ///< many clients send pipelines to one key, so that most commands are in groups
   kByzantine,   ///< four replicas, and one backend lies (liar.h); kAny does not draw it
   // Worlds with transactions on several keys.
   kTransactions,  ///< one of the following for each seed
@@ -38,9 +39,9 @@ enum class Mix : uint8_t {
   kEnd,
 };
 inline constexpr std::array<std::string_view, static_cast<size_t>(Mix::kEnd)> kMixNames = {
-    "any",   "general",   "forgetting",   "steady",  "duels",    "expiry",
-    "lists", "byzantine", "transactions", "turmoil", "flawless", "commits",
-    "locks", "snapshots", "watches",      "absences"};
+    "any",     "general", "forgetting", "steady",       "duels",   "expiry",
+    "lists",   "hot",     "byzantine",  "transactions", "turmoil", "flawless",
+    "commits", "locks",   "snapshots",  "watches",      "absences"};
 std::optional<Mix> mix_named(std::string_view name);
 
 inline bool has_transactions(Mix mix) { return mix >= Mix::kTransactions; }
@@ -94,6 +95,10 @@ struct Profile {
   int64_t delay_us = 500;        ///< the longest normal network delay
   int64_t think_us = 5000;       ///< the longest pause between two commands
   int64_t timeout_us = 400'000;  ///< of a command
+  /// This backend and this proxy, if they exist, are so much farther from the others.
+  uint32_t distant_backend = 0, distant_proxy = 0;
+  int64_t distance_us = 0;
+  uint32_t group_reply_bytes = 1 << 16;
   uint32_t faults = 4;
   std::vector<Fault> swarm;    ///< each fault is a random one of these
   uint32_t lost_forwards = 0;  ///< percent of forwards that bring the loss of their owner

@@ -18,6 +18,7 @@ namespace quorate::test {
 
 namespace {
 
+constexpr int64_t kClockSeconds = 1'000'000;  // the server's clock stands still
 constexpr std::string_view kOutOfMemory = "OOM command not allowed when used memory > 'maxmemory'.";
 
 bool is_one_of(std::string_view name, std::initializer_list<std::string_view> names) {
@@ -302,13 +303,13 @@ std::string ScriptedServer::run(Arguments arguments) {
     return run_on_strings(name, arguments);
   }
   if (name == "sscan" || name == "hscan") return scan_elements(arguments);
-  if (is_one_of(name, {"del", "unlink", "rename", "exists", "type", "memory", "time", "pexpireat",
-                       "pexpiretime", "persist", "scan", "dbsize", "flushdb"})) {
+  if (is_one_of(name, {"del", "unlink", "rename", "exists", "type", "memory", "time", "persist",
+                       "scan", "dbsize", "flushdb"})) {
     return run_on_keys(name, arguments);
   }
-  std::string reply = run_command(keys_, arguments);
   const std::string key(arguments[1]);
-  if (reply[0] != '-' && (name == "set" || !keys_.contains(key))) expiries_.erase(key);
+  std::string reply = run_with_expiry(keys_, arguments, kClockSeconds * 1000, expiries_[key]);
+  if (expiries_[key] == 0) expiries_.erase(key);
   return reply;
 }
 
@@ -365,7 +366,7 @@ std::string ScriptedServer::run_on_strings(std::string_view name, Arguments argu
 
 std::string ScriptedServer::run_on_keys(std::string_view name, Arguments arguments) {
   if (name == "scan") return scan(arguments);
-  if (name == "time") return "*2\r\n$1\r\n0\r\n$1\r\n0\r\n";
+  if (name == "time") return "*2\r\n" + bulk(std::to_string(kClockSeconds)) + bulk("0");
   if (name == "dbsize") return integer(std::ssize(keys_));
   if (name == "flushdb") {
     keys_.clear();
@@ -399,15 +400,7 @@ std::string ScriptedServer::run_on_keys(std::string_view name, Arguments argumen
     constexpr std::array kTypes = {"+string\r\n", "+list\r\n", "+hash\r\n", "+set\r\n"};
     return found == keys_.end() ? "+none\r\n" : kTypes[found->second.index()];
   }
-  const auto expiry = expiries_.find(key);
-  if (name == "pexpiretime") {
-    if (expiry != expiries_.end()) return ":" + expiry->second + "\r\n";
-    return integer(found == keys_.end() ? -2 : -1);
-  }
-  if (name == "persist") return integer(static_cast<int64_t>(expiries_.erase(key)));
-  if (found == keys_.end()) return integer(0);
-  expiries_[key] = arguments[2];
-  return integer(1);
+  return integer(static_cast<int64_t>(expiries_.erase(key)));  // PERSIST
 }
 
 /// SSCAN key cursor COUNT n, and HSCAN. The cursor is the number of elements already returned.

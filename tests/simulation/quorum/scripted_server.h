@@ -43,7 +43,7 @@ class ScriptedServer {
   std::string scan_elements(Arguments arguments);
 
   Keyspace keys_;
-  std::map<std::string, std::string> expiries_;  ///< milliseconds since the epoch
+  std::map<std::string, int64_t> expiries_;  ///< milliseconds since the epoch
   bool is_out_of_memory_ = false;
   std::string refused_in_effects_;
   bool is_replaying_ = false;

@@ -54,7 +54,7 @@ World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
   map_.cluster = {1, 2};
   const bool is_byzantine = mix == Mix::kByzantine;
   // In the first cluster version, owners write no marks.
-  if (has_transactions(mix) || is_byzantine || syncs || seed % 4 != 0)
+  if (has_transactions(mix) || is_byzantine || syncs || profile_.mix == Mix::kHot || seed % 4 != 0)
     map_.cluster_version = cluster::kNewestClusterVersion;
   cluster::Pool pool;
   pool.serial = pool_serial;
@@ -361,6 +361,7 @@ void World::add_counters() {
                                               {Count::kInconclusive, c.inconclusive_reads},
                                               {Count::kHedged, c.hedged_reads},
                                               {Count::kForwards, c.forwards},
+                                              {Count::kCommitGroups, c.commit_groups},
                                               {Count::kTakeovers, c.takeovers},
                                               {Count::kEmergencies, c.emergencies},
                                               {Count::kTermBumps, c.term_bumps},

@@ -186,6 +186,8 @@ class World : private kit::EventQueue {
   void damage_once(const std::string& key);
 
   // network.cpp: carrying out the coordinators' output
+  /// Returns what a message between the two takes besides delay().
+  Duration distance(uint32_t proxy, uint32_t backend) const;
   void on_proxy(uint32_t proxy, std::function<void(Proxy&)> what);
   void on_proxy_later(uint32_t proxy, uint64_t life, Instant when,
                       std::function<void(Proxy&)> what);

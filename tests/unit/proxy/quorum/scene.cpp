@@ -253,7 +253,7 @@ bool Scene::forward_one() {
   forwarded_commands_[forwarded_command] = {forward.from, forward.id};
   proxies_[forward.to].coordinator->on_forward(quorum::ForwardedCommandId{forwarded_command},
                                                forward.command, forward.seen, forward.identity,
-                                               now());
+                                               forward.timeout, now());
   carry_out(forward.to);
   return true;
 }
@@ -289,8 +289,8 @@ void Scene::carry_out(uint32_t index) {
     uint32_t to = 0;
     while (proxies_[to].session != forwarded.to) ++to;
     (delays_forwards_ ? late_forwards_ : forwards_)
-        .push_back(
-            {index, to, forwarded.id, *forwarded.command, forwarded.seen, forwarded.identity});
+        .push_back({index, to, forwarded.id, *forwarded.command, forwarded.seen, forwarded.identity,
+                    forwarded.timeout});
   }
   struct Told {
     ForwardedCommand forwarded_command;

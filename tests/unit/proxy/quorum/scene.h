@@ -195,6 +195,7 @@ class Scene {
     redis::QuorumCommand command;
     base::Term seen;
     quorum::WriteIdentity identity;
+    Duration timeout{};
   };
   struct ForwardedCommand {
     uint32_t from = 0;
