@@ -7,7 +7,7 @@ import statistics
 import time
 
 from cost import measure_one
-from distance import Distance
+from harness.distance import Distance
 from harness import wait_until
 from harness.resp import Error, Resp, encode
 from setting import KEYS, VALUE, Setting, benchmark, fill, key_name, setting

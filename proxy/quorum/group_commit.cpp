@@ -44,8 +44,8 @@ Operation& GroupCommit::form(Operation& first) {
 
 bool GroupCommit::may_join(const Operation& operation) const {
   const Origin origin = operation.caller.origin;
-  const bool may_run_with_others =
-      origin == Origin::kClient || (origin == Origin::kForwarded && router_.may_run_here(operation));
+  const bool may_run_with_others = origin == Origin::kClient || (origin == Origin::kForwarded &&
+                                                                 router_.may_run_here(operation));
   return may_run_with_others && !operation.caller.travels_alone && !operation.identity.is_query &&
          !operations_.is_too_late(operation) && redis::may_join_group(operation.command);
 }
@@ -99,7 +99,8 @@ void GroupCommit::pass_failure(Operation& group, End end) {
   if (end == End::kNotApplied) return;
   for (Operation* member = group.members; member != nullptr; member = member->next) {
     if (member->caller.is_answered) continue;
-    if (is_unavailable(group.reply)) {  // the time of the first member is over; the others have more
+    if (is_unavailable(
+            group.reply)) {  // the time of the first member is over; the others have more
       member->reply = group.reply;
       return operations_.answer(*member, End::kFailed);
     }
@@ -119,9 +120,9 @@ bool GroupCommit::on_deadline(Operation& member) {
   const Operation& group = *member.as<Grouped>().group;
   if (!may_be_applied(group)) return true;
   if (mutated(Mutation::kMemberFailsWhileGroupRuns)) {
- operations_.fail(member, "TRYAGAIN");
- return false;
- }
+    operations_.fail(member, "TRYAGAIN");
+    return false;
+  }
   answer_without_reply(member, {});
   for (const Operation* other = group.members; other != nullptr; other = other->next) {
     if (!other->caller.is_answered) return false;

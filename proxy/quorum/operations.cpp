@@ -86,6 +86,8 @@ Operation& Operations::add_group(const redis::QuorumCommand& command, Operation&
 }
 
 void Operations::release_members(Operation& group) {
+  // Behind all that have started, the members may start anew. Their reads then run side by side.
+  const bool may_start_anew = group.next == group.key->unstarted;
   Operation* before = &group;
   for (Operation* next = std::exchange(group.members, nullptr); next != nullptr;) {
     Operation& member = *std::exchange(next, next->next);
@@ -93,11 +95,14 @@ void Operations::release_members(Operation& group) {
       end(member);
       continue;
     }
-    member.enter<Inconclusive>();
+    member.direct = {};
+    member.enter<Queued>();
+    if (!may_start_anew) member.enter<Inconclusive>();
     member.next = std::exchange(before->next, &member);
     if (member.next == nullptr) group.key->last = &member;
     if (!mutated(Mutation::kMembersReturnOutOfOrder)) before = &member;
   }
+  if (may_start_anew) group.key->unstarted = group.next;
 }
 
 bool Operations::is_too_late(const Operation& operation) const {

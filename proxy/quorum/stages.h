@@ -1,13 +1,14 @@
 // The stages of an operation. A field of a stage exists only during that stage.
 //
 //   Queued ─► Reading ─► Ready                                 a direct read: a quorum agrees
-//     │          └─► Inconclusive ◄─► Grouped                  a member of a commit group
+//     │          └─► Inconclusive
 //     └─► Routing ◄───────┘
 //            ├─► Forwarded ─► Ready, or Routing again if not applied, or to be settled
 //            └─► WaitingForSlot ─► OwnerReading ─► Proposing ─► Repairing ─► Ready
 //                    │                │  └────◄───────┘ after a reconciliation, expiry; to withdraw
 //                    │                └─► Blocked ─► Inconclusive     a transaction's lock
 //                    └─► Transacting ─► Ready, or Routing again       a command of several keys
+//   Queued, or a direct read in any stage ─► Grouped ─► Queued, if it has not run
 #pragma once
 
 #include <cstdint>

@@ -2,14 +2,16 @@
 // replica's reply. The code must not throw, overflow or fail an assertion.
 //
 // An input is a command (as a peer forwards it, or inline; further commands join it in a
-// transaction), then "`", then a replica's answer.
+// transaction and in a commit group), then "`", then a replica's answer.
 #include <algorithm>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "backends/redis/quorum/command_reply.h"
+#include "backends/redis/quorum/commit_group.h"
 #include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/request_tag.h"
 #include "backends/redis/quorum/transaction_plan.h"
 #include "backends/redis/quorum/write_plan.h"
 #include "backends/wire/resp_request.h"
@@ -69,6 +71,7 @@ void forward_and_run(const redis::QuorumCommand& command, std::string_view said)
   command.encode(bytes);
   redis::QuorumCommand forwarded;
   ASSERT(forwarded.decode(bytes) && forwarded.key() == command.key());
+  forwarded.set_reply_room(64);
   run(forwarded, said);
 }
 
@@ -82,6 +85,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   redis::QuorumCommand command;
   if (command.decode(asked)) run(command, said);
 
+  if (redis::is_group_record(said)) redis::find_in_group_record(said, 0);
+
+  redis::QuorumCommand group;
   redis::TransactionBuilder transaction;
   for (std::string_view rest = asked; !rest.empty();) {
     wire::Request request;
@@ -92,9 +98,14 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     if (lookup.error != wire::CommandError::kNone) break;
     if (std::ranges::any_of(request.arguments, [](auto word) { return word.starts_with("~q:"); }))
       break;
-    if (!command.assign(*lookup.spec, request.arguments, "p")) forward_and_run(command, said);
+    if (!command.assign(*lookup.spec, request.arguments, "p")) {
+      forward_and_run(command, said);
+      if (redis::may_join_group(command) && (group.empty() || group.key() == command.key()))
+        group.add_to_group(command);
+    }
     transaction.add(*lookup.spec, request.arguments, "p");
   }
+  if (!group.empty()) forward_and_run(group, said);
   if (!transaction.command().empty() && !transaction.end({}, "p"))
     forward_and_run(transaction.command(), said);
   return 0;

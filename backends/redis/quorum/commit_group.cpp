@@ -23,7 +23,7 @@ constexpr uint32_t kHeadsOfMember = 2;
 /// Returns true if the reply has the same size on each replica, and passes Lua unchanged.
 bool has_stable_reply(RedisCommand id) {
   using enum RedisCommand;
-  constexpr std::array kOthers = {kSrandmember, kHrandfield,  kZrandmember,    kXpending, kWatch,
+  constexpr std::array kOthers = {kSrandmember, kHrandfield,  kZrandmember,    kXpending,  kWatch,
                                   kXinfoStream, kXinfoGroups, kXinfoConsumers, kBitfieldRo};
   return std::ranges::find(kOthers, id) == kOthers.end() &&
          !has_trait(id, wire::CommandTrait::kScansKey);
@@ -45,6 +45,13 @@ bool may_transaction_join(const QuorumCommand& transaction) {
     if (queued.publishes() || !has_stable_reply(queued.id)) return false;
   }
   return !transaction.touches_no_key();
+}
+
+std::string bulks_of_get(std::string_view key) {
+  std::string bulks;
+  wire::append_bulk(bulks, "GET");
+  wire::append_bulk(bulks, key);
+  return bulks;
 }
 
 /// Computes the result of a group in the proxy: each member is planned on the result of the last.
@@ -83,7 +90,6 @@ bool LocalRun::plan(const QuorumCommand& group, Plan& out) {
   GroupReply replies(out.reply);
   QuorumCommand member;
   for (uint32_t i = 0; i < group.member_count() && !has_server_write_; ++i) {
-    // A server may run more members than these, so all of them decide about a mark.
     if (out.reply.size() > group.reply_room() && !has_server_read_) break;
     group.get_member(i, member);
     member.is_read() ? read(member) : write(member);
@@ -95,8 +101,7 @@ bool LocalRun::plan(const QuorumCommand& group, Plan& out) {
   out.may_make_key = has_existed_;
   if (lacks_value_) {
     out.kind = Plan::Kind::kRead;
-    wire::append_bulk(out.arguments, "GET");
-    wire::append_bulk(out.arguments, group.key());
+    out.arguments = bulks_of_get(group.key());
     out.argument_count = 2;
   } else if (has_new_value_) {
     out.kind = Plan::Kind::kFull;
@@ -145,6 +150,49 @@ void LocalRun::write(const QuorumCommand& member) {
   state_.expires_at_ms = step_.expires_at_ms;
 }
 
+/// Plans a group in which no member writes. It gets no version, which would disturb other readers
+/// and WATCH. So one read of the owner serves the members up to the first that needs another read.
+void plan_reads(const QuorumCommand& group, const BaseState& base, std::string_view read_reply,
+                int64_t now_ms, Plan& out) {
+  GroupReply replies(out.reply);
+  QuorumCommand member;
+  Plan step;
+  const std::string get_bulks = bulks_of_get(group.key());
+  const acceptor::Read get{.arguments = get_bulks, .argument_count = 2};
+  for (uint32_t i = 0; i < group.member_count() && out.reply.size() <= group.reply_room(); ++i) {
+    group.get_member(i, member);
+    acceptor::Read read;
+    if (!member.is_read()) {
+      plan_write(member, base, {}, now_ms, step);
+      if (step.kind == Plan::Kind::kRead) read = get;
+    } else if (member.read_form() == acceptor::ReadForm::kString) {
+      read = get;
+    } else if (member.read_form() == acceptor::ReadForm::kCommand) {
+      member.set_command_of(read);
+    }
+    if (out.arguments.empty()) {
+      out.arguments = read.arguments;
+      out.argument_count = read.argument_count;
+    } else if (!read.arguments.empty() && read.arguments != out.arguments) {
+      break;
+    }
+    if (read_reply.empty() && !out.arguments.empty()) {
+      out.kind = Plan::Kind::kRead;
+      return;
+    }
+    step.reply.clear();
+    if (member.is_read()) {
+      finish_read(member, {base.version, base.type, base.expires_at_ms, {}}, read_reply, now_ms,
+                  step.reply);
+    } else {
+      plan_write(member, base, read_reply, now_ms, step);
+    }
+    replies.add(step.reply);
+  }
+  replies.end();
+  out.kind = Plan::Kind::kReply;
+}
+
 /// Plans a group that the servers run.
 class ServerRun {
  public:
@@ -171,7 +219,6 @@ class ServerRun {
 void ServerRun::plan(const QuorumCommand& group) {
   out_.kind = Plan::Kind::kDelta;
   out_.body = acceptor::Body::kCommitGroup;
-  out_.reply.clear();
   QuorumCommand member;
   for (uint32_t i = 0; i < group.member_count(); ++i) {
     group.get_member(i, member);
@@ -181,7 +228,9 @@ void ServerRun::plan(const QuorumCommand& group) {
       continue;
     }
     const bool is_script = member.kind() == QuorumCommand::Kind::kScript;
-    add_head(!is_script ? 'T' : member.id() == RedisCommand::kEvalRo ? 'R' : 'S',
+    add_head(!is_script                             ? 'T'
+             : member.id() == RedisCommand::kEvalRo ? 'R'
+                                                    : 'S',
              arguments.count());
     out_.arguments.append(arguments.bulks());
     out_.argument_count += arguments.count();
@@ -241,12 +290,9 @@ void plan_group(const QuorumCommand& group, const BaseState& base, std::string_v
                 int64_t now_ms, Plan& out) {
   LocalRun local(base, read_reply, now_ms);
   if (local.plan(group, out)) return;
+  out.reply.clear();
+  if (local.changes_nothing()) return plan_reads(group, base, read_reply, now_ms, out);
   ServerRun(out).plan(group);
-  // WATCH must not notice such a group. A member that reads a clock may decide otherwise there.
-  if (local.changes_nothing() && (group.changes_nothing() || out.kind == Plan::Kind::kDelta)) {
-    out.mark = to_text(Mark{{}, base.value_version()});
-    out.may_make_key = false;
-  }
 }
 
 PlannedMember take_planned_member(std::span<const std::string_view>& arguments) {
@@ -318,7 +364,8 @@ bool QuorumCommand::classify_group() {
   QuorumCommand member;
   for (uint32_t i = 0; i < member_count(); ++i) {
     // Groups within groups could be nested until the stack ends.
-    if (arguments_[i].empty() || arguments_[i].front() > static_cast<char>(QuorumCommand::Kind::kScript) ||
+    if (arguments_[i].empty() ||
+        arguments_[i].front() > static_cast<char>(QuorumCommand::Kind::kScript) ||
         !member.decode(arguments_[i]) || member.key() != script_key_ || !may_join_group(member) ||
         !count_in_group(member)) {
       return false;

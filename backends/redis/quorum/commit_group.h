@@ -1,13 +1,13 @@
-// A commit group: commands of one key, its members, that share one proposal and one forward. It is a
-// QuorumCommand whose arguments are the encoded members. Each member gets the reply that it would
+// A commit group: commands of one key, its members, that share one proposal and one forward. It is
+// a QuorumCommand whose arguments are the encoded members. Each member gets the reply that it would
 // get alone, after the members before it. proxy/quorum/group_commit.h forms the groups. Pure.
 //
-// The owner computes the result of a group itself if it would compute that of each member. Otherwise
-// the servers run the members (scripts/run.lua).
+// The owner computes the result of a group itself if it would compute that of each member.
+// Otherwise the servers run the members (scripts/run.lua).
 //
-// The members run until their replies fill QuorumCommand::reply_room(). So the reply of a group is an array
-// for its first members, and the others have not run. Each element is a bulk string with the
-// member's reply, or is empty if that reply is lost.
+// The members run until their replies fill QuorumCommand::reply_room(). So the reply of a group is
+// an array for its first members, and the others have not run. Each element is a bulk string with
+// the member's reply, or is empty if that reply is lost.
 #pragma once
 
 #include <cstdint>
@@ -23,9 +23,9 @@ namespace quorate::redis {
 inline constexpr uint32_t kMaxGroupMembers = 256;
 inline constexpr size_t kMaxGroupBytes = size_t{60} * 1024;
 
-/// Returns false if the command must have a proposal of its own. That holds for steps, for EXEC after
-/// WATCH, for what publishes, for a script that has never ended, and for reads whose reply differs
-/// between replicas or would change in Lua.
+/// Returns false if the command must have a proposal of its own. That holds for steps, for EXEC
+/// after WATCH, for what publishes, for a script that has never ended, and for reads whose reply
+/// differs between replicas or would change in Lua.
 bool may_join_group(const QuorumCommand& command);
 
 /// Returns true if the reply is a map or a set, whose order Lua keeps only in RESP2.

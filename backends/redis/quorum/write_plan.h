@@ -71,7 +71,7 @@ struct Plan {
   acceptor::Form form = acceptor::Form::kDeleted;
   acceptor::Type type = acceptor::Type::kNone;
   std::string payload;
-  std::string mark;  ///< Body::kNothing, kCommitGroup: the mark to record, or empty
+  std::string mark;  ///< Body::kNothing: the mark to record, or empty
   /// The client's reply in RESP3, for kReply, kFull and Shape::kFixed.
   std::string reply;
   /// The messages to publish once the plan has succeeded (script_effects.h).

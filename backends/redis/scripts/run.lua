@@ -240,8 +240,7 @@ local function run_group()
     if record_room < 0 then record = '' end
     replies[#replies + 1], records[#records + 1], i = {reply}, #record .. ',' .. record, last + 1
   end
-  -- A group that only reads has a mark in place of its tags.
-  return replies, string.sub(request_tag, 1, 1) == 'W' and '' or table.concat(records)
+  return replies, table.concat(records)
 end
 
 local reply, record

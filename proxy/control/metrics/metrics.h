@@ -53,6 +53,8 @@ inline constexpr QuorumCounter kQuorumCounters[] = {
      &quorum::Counters::attempts_given_up},
     {"recovered_transactions", "Records of committed transactions that a later term has found.",
      &quorum::Counters::recovered_transactions},
+    {"commit_groups", "Groups of commands on one key that have shared a forward or a proposal.",
+     &quorum::Counters::commit_groups},
     {"settled_writes", "Writes whose outcome was found after their owner was lost.",
      &quorum::Counters::settled_writes},
     {"withdrawals", "Writes that were withdrawn, because a majority of the servers had no room.",

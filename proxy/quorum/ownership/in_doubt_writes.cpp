@@ -45,10 +45,6 @@ bool knows_reply(const redis::Plan& plan) {
 
 void make_group_record(Operation& group, const redis::BaseState* base) {
   std::string& record = group.record;
-  if (!group.plan.mark.empty()) {  // no member writes, so each may run again
-    record = group.plan.mark;
-    return;
-  }
   redis::begin_group_tags(base != nullptr ? std::optional(base->value_version()) : std::nullopt,
                           record);
   if (has_tag(group))

@@ -1,9 +1,9 @@
-// OwnerVersions: the last version that the owner of each slot has told this worker. A forwarded write
-// names it as WriteIdentity::after. It is only a hint: the owner refuses a wrong one, and an old one
-// settles fewer writes.
+// OwnerVersions: the last version that the owner of each slot has told this worker. A forwarded
+// write names it as WriteIdentity::after. It is only a hint: the owner refuses a wrong one, and an
+// old one settles fewer writes.
 //
-// Each reply of an owner tells one slot. A refusal lists the terms of all slots of the owner's worker,
-// so that a new proxy is refused once for each such worker, and not once for each slot.
+// Each reply of an owner tells one slot. A refusal lists the terms of all slots of the owner's
+// worker, so that a new proxy is refused once for each such worker, and not once for each slot.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +27,8 @@ class OwnerVersions {
  public:
   void note(uint16_t slot, const OwnerVersion& told);
   /// Takes the reply of a refusal, and ignores it unless list_terms() has made it.
-  void note_list(std::string_view list, const OwnerVersion& told, const cluster::ReplicaTable& table);
+  void note_list(std::string_view list, const OwnerVersion& told,
+                 const cluster::ReplicaTable& table);
   /// Returns zero if `owner` has told nothing about the slot.
   base::Version of(uint16_t slot, cluster::SessionId owner) const;
 

@@ -213,7 +213,9 @@ void OwnerReader::conclude(Operation& operation, uint8_t replica, ReplicaMask ag
       (agreeing & 1u << operation.round().value_replica) != 0 && operation.round().has_value;
   // Only a server knows the errors of a command, so its reply is needed for an absent key too.
   const bool runs_on_server =
-      operation.command.is_read() && operation.command.read_form() == acceptor::ReadForm::kCommand;
+      operation.command.is_read()
+          ? operation.command.read_form() == acceptor::ReadForm::kCommand
+          : operation.command.is_commit_group() && context_.faults().trusts_values();
   const bool lacks_value = wants_value(operation) && (is_present || runs_on_server) && !has_value;
   const auto ask_for_value = [&](uint8_t source) { ask(operation, source); };
   if (lacks_value && waits_for_value(operation, agreeing, context_.now(), timers_, ask_for_value)) {

@@ -21,6 +21,7 @@ bool contains_read(const QuorumCommand& command) {
   switch (command.kind()) {
     case QuorumCommand::Kind::kCommand: return is_readonly(command.id());
     case QuorumCommand::Kind::kScript: return true;
+    case QuorumCommand::Kind::kCommitGroup:
     case QuorumCommand::Kind::kStep: return false;
     case QuorumCommand::Kind::kTransaction: break;
   }

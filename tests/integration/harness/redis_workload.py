@@ -447,7 +447,8 @@ def parse_template(text):
 class Workload:
     """Generates commands of one type as lists of bytes. `shas` and `dump` come from a server."""
 
-    def __init__(self, kind, seed, shas, dump, tagged_only=False, may_spoil=True):
+    def __init__(self, kind, seed, shas, dump, tagged_only=False, may_spoil=True, keys=7):
+        self.keys = keys
         self.random = random.Random(f"{kind} {seed}")
         self.templates = [parse_template(line) for line in TYPES[kind].strip().splitlines()]
         self.shas = shas
@@ -532,7 +533,7 @@ class Workload:
     # -- placeholders ----------------------------------------------------------------------------
 
     def key(self):
-        return f"{self.tag}k{self.random.randrange(7)}"
+        return f"{self.tag}k{self.random.randrange(self.keys)}"
 
     def value(self):
         r = self.random.random()

@@ -40,20 +40,23 @@ class DualRun(QuorumTest):
             if kind == "transactions":  # see quorum_transactions_test.py
                 continue
             for protocol in (2, 3):
-                with self.subTest(kind, protocol=protocol):
-                    done = self.run_type(kind, protocol, plain, members)
-                    print(f"{kind} in RESP{protocol}: {done[0]} the same, {done[1]} refused")
-                    asked, refused = asked + done[0], refused + done[1]
+                for keys in (7, 1):  # the commands on one key run in commit groups
+                    with self.subTest(kind, protocol=protocol, keys=keys):
+                        done = self.run_type(kind, protocol, keys, plain, members)
+                        print(f"{kind} in RESP{protocol}: {done[0]} the same, {done[1]} refused")
+                        asked, refused = asked + done[0], refused + done[1]
         self.assertGreater(asked, refused)
+        self.assertGreater(members[0].proxy.metric("quorate_replication_commit_groups_total"), 0)
 
-    def run_type(self, kind, protocol, plain, members):
+    def run_type(self, kind, protocol, keys, plain, members):
         works = Workload(
             kind,
             f"{SEED} {protocol} quorum",
             self.shas,
             [b"none"] * 3,
-            tagged_only=kind == "transactions",
+            tagged_only=kind == "transactions" or keys == 1,
             may_spoil=kind != "transactions",
+            keys=keys,
         )
         self.history, self.named = [], set()
         asked = refused = 0

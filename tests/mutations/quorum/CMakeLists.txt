@@ -17,7 +17,8 @@ quorate_test_program(quorum_cases_mutant ${tests}/unit/main.cpp ${cases}/copies_
   ${cases}/effects_test.cpp ${cases}/ownership_check_test.cpp ${cases}/reply_validation_test.cpp
   ${cases}/owners_test.cpp ${cases}/reads_test.cpp ${cases}/scene.cpp ${cases}/sweeps_test.cpp
   ${cases}/fence_cache_test.cpp ${cases}/gc_test.cpp ${cases}/byzantine_protocol_test.cpp
-  ${cases}/in_doubt_writes_test.cpp ${tests}/simulation/quorum/scripted_server.cpp)
+  ${cases}/in_doubt_writes_test.cpp ${cases}/group_commit_test.cpp
+  ${tests}/simulation/quorum/scripted_server.cpp)
 target_compile_definitions(quorum_cases_mutant PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 target_compile_options(quorum_cases_mutant PRIVATE ${COMPILE_QUICKLY})
 foreach(program quorum_simulation_mutant quorum_cases_mutant)

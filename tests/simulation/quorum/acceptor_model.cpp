@@ -400,7 +400,7 @@ std::string AcceptorModel::run_group(const std::string& key, const Delta& it,
                                  record);
   }
   text_ = "*" + std::to_string(count) + "\r\n" + replies;
-  return it.mark.starts_with('W') ? "" : record;
+  return record;
 }
 
 void AcceptorModel::bring_result(const Target& target, const Delta& it,

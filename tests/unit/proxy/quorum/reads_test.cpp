@@ -45,6 +45,44 @@ TEST_CASE("quorum: the owner waits for a server's reply to a read of an expired 
   CHECK(scene.end_of(read) == "ok :0");
 }
 
+TEST_CASE("quorum: reads leave a distant replica out, and use it again once it is near") {
+  Scene scene;
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  // Returns how many of three reads need backend 2, which answers after `delay`.
+  const auto reads_that_wait = [&](Duration delay) {
+    scene.hold(1, 2);
+    int waiting = 0;
+    for (int i = 0; i < 3; ++i) waiting += scene.call(1, {"get", "{k}"}).empty() ? 1 : 0;
+    scene.pass(delay);
+    scene.flow(1, 2);
+    return waiting;
+  };
+  CHECK(reads_that_wait(70ms) > 0);
+  for (int i = 0; i < 30; ++i) CHECK(reads_that_wait(70ms) == 0);
+  scene.pass(1s);
+  CHECK(reads_that_wait(0ms) == 0);
+  CHECK(reads_that_wait(0ms) > 0);
+}
+
+TEST_CASE("quorum: a read does not wait for a frozen replica because another has refused once") {
+  for (const char* command : {"get", "getdel"}) {  // a direct read, and the owner's
+    for (int earlier_reads = 0; earlier_reads < 3; ++earlier_reads) {
+      Scene scene;
+      REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+      for (int i = 0; i < earlier_reads; ++i) scene.call(1, {"get", "{k}"});  // they rotate
+      for (const uint32_t proxy : {0U, 1U}) scene.hold(proxy, 2);
+      scene.lie(0, [](const acceptor::Request&, AcceptorModel&) {
+        return acceptor::Answer{.kind = acceptor::AnswerKind::kNack, .nack = acceptor::Nack::kBusy};
+      });
+      const uint64_t read = scene.submit(1, {command, "{k}"});
+      scene.pass(15ms);
+      scene.lie(0, {});
+      scene.pass(100ms);
+      CHECK(scene.end_of(read) == "ok $1 v");
+    }
+  }
+}
+
 TEST_CASE("quorum: a value is not waited for where nobody answers") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
