@@ -1,7 +1,5 @@
 #include "proxy/quorum/group_commit.h"
 
-#include <algorithm>
-
 #include "backends/redis/quorum/commit_group.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
@@ -13,11 +11,14 @@ namespace quorate::quorum {
 
 namespace {
 
-bool may_be_applied(const Operation& group) {
-  if (group.command.changes_nothing()) return false;
-  return group.is<Forwarded>() || group.identity.is_query || group.attempt.is_withdrawing_command ||
-         (group.is<Proposing>() && group.proposal.purpose == Purpose::kClient &&
-          !is_certainly_unapplied(group));
+/// Returns the member whose deadline comes first, or nullptr if all are answered.
+Operation* most_urgent_of(const Operation& group) {
+  Operation* urgent = nullptr;
+  for (Operation* member = group.members; member != nullptr; member = member->next) {
+    if (member->caller.is_answered) continue;
+    if (urgent == nullptr || member->caller.deadline < urgent->caller.deadline) urgent = member;
+  }
+  return urgent;
 }
 
 /// Returns true if the error is not about a command, so that each member alone would get it, too.
@@ -39,7 +40,9 @@ Operation& GroupCommit::form(Operation& first) {
   }
   if (last == nullptr || last == &first) return first;
   ++counters_.commit_groups;
-  return operations_.add_group(command_, *last);
+  Operation& group = operations_.add_group(command_, *last);
+  group.caller.deadline = most_urgent_of(group)->caller.deadline;
+  return group;
 }
 
 bool GroupCommit::may_join(const Operation& operation) const {
@@ -96,16 +99,15 @@ void GroupCommit::pass_failure(Operation& group, End end) {
     }
     return;
   }
-  if (end == End::kNotApplied) return;
-  for (Operation* member = group.members; member != nullptr; member = member->next) {
-    if (member->caller.is_answered) continue;
-    if (is_unavailable(
-            group.reply)) {  // the time of the first member is over; the others have more
-      member->reply = group.reply;
-      return operations_.answer(*member, End::kFailed);
-    }
-    member->caller.travels_alone = true;  // a full server, for one, refuses only some commands
+  Operation* urgent = most_urgent_of(group);
+  if (end == End::kNotApplied || urgent == nullptr) return;
+  if (is_unavailable(group.reply)) {  // the other members may have time for another attempt
+    urgent->reply = group.reply;
+    return operations_.answer(*urgent, End::kFailed);
   }
+  // A full server, for one, refuses only some commands.
+  for (Operation* member = group.members; member != nullptr; member = member->next)
+    member->caller.travels_alone = true;
 }
 
 void GroupCommit::answer_without_reply(Operation& member, std::string_view error) {
@@ -117,17 +119,16 @@ void GroupCommit::answer_without_reply(Operation& member, std::string_view error
 }
 
 bool GroupCommit::on_deadline(Operation& member) {
-  const Operation& group = *member.as<Grouped>().group;
+  Operation& group = *member.as<Grouped>().group;
   if (!may_be_applied(group)) return true;
   if (mutated(Mutation::kMemberFailsWhileGroupRuns)) {
     operations_.fail(member, "TRYAGAIN");
     return false;
   }
   answer_without_reply(member, {});
-  for (const Operation* other = group.members; other != nullptr; other = other->next) {
-    if (!other->caller.is_answered) return false;
-  }
-  return true;
+  const Operation* urgent = most_urgent_of(group);
+  if (urgent != nullptr) group.caller.deadline = urgent->caller.deadline;
+  return urgent == nullptr;
 }
 
 }  // namespace quorate::quorum

@@ -28,4 +28,15 @@ bool is_certainly_unapplied(const Operation& operation) {
   return true;
 }
 
+bool may_be_applied(const Operation& operation) {
+  if (const auto* grouped = std::get_if<Grouped>(&operation.stage))
+    return may_be_applied(*grouped->group);
+  const bool is_proposed = operation.is<Proposing>() &&
+                           operation.proposal.purpose == Purpose::kClient &&
+                           !is_certainly_unapplied(operation);
+  return !operation.command.changes_nothing() &&
+         (is_proposed || operation.is<Forwarded>() || operation.identity.is_query ||
+          operation.attempt.is_withdrawing_command);
+}
+
 }  // namespace quorate::quorum

@@ -194,4 +194,7 @@ bool runs_on_one(const Operation& operation);
 /// Returns true if no replica can have accepted the proposal.
 bool is_certainly_unapplied(const Operation& operation);
 
+/// Returns true if the caller's write is on its way, so that it cannot fail for certain now.
+bool may_be_applied(const Operation& operation);
+
 }  // namespace quorate::quorum

@@ -78,9 +78,8 @@ Operation& Operations::add_group(const redis::QuorumCommand& command, Operation&
   for (Operation* member = group.members; member != nullptr; member = member->next) {
     if (key.unstarted == member) key.unstarted = group.next;
     const bool has_ended = member->caller.is_answered;
+    if (!has_ended) listener_.on_operation_finished(*member);  // it may have reconciled the key
     member->enter<Grouped>() = {&group, has_ended ? 0 : member->command.member_count()};
-    if (!has_ended)
-      group.caller.deadline = std::min(group.caller.deadline, member->caller.deadline);
   }
   return group;
 }
@@ -210,7 +209,8 @@ void Operations::recycle() {
     for (std::string* text :
          {&operation.state.payload, &operation.read_reply, &operation.reply,
           &operation.plan.payload, &operation.plan.arguments, &operation.plan.reply,
-          &operation.plan.messages, &operation.effects.bulks, &operation.reply_if_applied}) {
+          &operation.plan.messages, &operation.effects.bulks, &operation.reply_if_applied,
+          &operation.record}) {
       if (text->capacity() > max) base::release(*text);
       operation.spare_bytes += text->capacity();
     }
@@ -331,6 +331,7 @@ void Operations::enqueue(Operation& operation, Key& key) {
 }
 
 void Operations::end(Operation& operation) {
+  ASSERT(operation.write == 0);
   set_executing(operation, false);
   operation.enter<Unused>();
   --counts_[static_cast<size_t>(operation.caller.origin)];

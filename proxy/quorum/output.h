@@ -92,7 +92,8 @@ struct Output {
     base::Term seen;
     const redis::QuorumCommand* command = nullptr;
     WriteIdentity identity{};
-    base::Duration timeout{};  ///< the time in which the owner must answer; 0 for the usual one
+    /// The time after which the owner refuses a command that it has not proposed; 0 for the usual.
+    base::Duration timeout{};
   };
   struct ForwardedCommandEnded {
     ForwardedCommandId id{};

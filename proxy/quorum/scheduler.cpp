@@ -30,7 +30,10 @@ void Scheduler::run_queues() {
 
 void Scheduler::run_deadlines(bool all) {
   const auto deadline = [this](Operation& operation) { on_deadline(operation); };
-  while (Operation* overdue = timers_.take_overdue()) on_deadline(*overdue);
+  // A write on its way keeps its usual deadline: other members of its group may have that time.
+  while (Operation* overdue = timers_.take_overdue()) {
+    if (!may_be_applied(*overdue)) on_deadline(*overdue);
+  }
   timers_.run(Timer::kForwardedDeadline, deadline, all);
   timers_.run(Timer::kClientDeadline, deadline, all);
 }
@@ -125,15 +128,14 @@ void Scheduler::on_hedge(Operation& operation) {
 
 void Scheduler::on_retry(Operation& operation) {
   operation.is_retry_armed = false;
+  if (operation.is<OwnerReading>() && !operation.is_sweep() && owner_reader_.ask_again(operation))
+    return;
   if (operation.is<Proposing>() || operation.is<OwnerReading>()) {
     terms_.outbid(operation.key->slot, true);
   }
   if (operation.is<Proposing>()) return proposer_.retry(operation);
   if (operation.is<Blocked>()) return transactions_.lock_waits().on_retry(operation);
-  if (operation.is<OwnerReading>() && !operation.is_sweep()) {
-    if (!owner_reader_.ask_again(operation)) router_.run_here(operation);
-    return;
-  }
+  if (operation.is<OwnerReading>() && !operation.is_sweep()) return router_.run_here(operation);
   if (operation.is<OwnerReading>() || operation.is<Routing>()) start_exclusive(operation);
 }
 

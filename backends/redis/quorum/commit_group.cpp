@@ -32,10 +32,11 @@ bool has_stable_reply(RedisCommand id) {
 bool may_script_join(const QuorumCommand& script) {
   const std::string_view body = script.arguments()[0];
   const size_t comment = body.rfind(kCallerComment);
-  // A server cannot end a script once an earlier member has written.
+  // A group begins with a write, so SCRIPT KILL cannot end its scripts.
   const bool is_new = comment != std::string_view::npos &&
                       body.substr(comment + kCallerComment.size()).starts_with('0');
-  return script.shown_keys() == 1 && script.arguments()[1] == script.key() && !is_new &&
+  return script.id() == RedisCommand::kEval && script.shown_keys() == 1 &&
+         script.arguments()[1] == script.key() && !is_new &&
          !may_publish(body, script.arguments().words());
 }
 
@@ -228,10 +229,7 @@ void ServerRun::plan(const QuorumCommand& group) {
       continue;
     }
     const bool is_script = member.kind() == QuorumCommand::Kind::kScript;
-    add_head(!is_script                             ? 'T'
-             : member.id() == RedisCommand::kEvalRo ? 'R'
-                                                    : 'S',
-             arguments.count());
+    add_head(is_script ? 'S' : 'T', arguments.count());
     out_.arguments.append(arguments.bulks());
     out_.argument_count += arguments.count();
     if (is_script) {

@@ -23,9 +23,9 @@ namespace quorate::redis {
 inline constexpr uint32_t kMaxGroupMembers = 256;
 inline constexpr size_t kMaxGroupBytes = size_t{60} * 1024;
 
-/// Returns false if the command must have a proposal of its own. That holds for steps, for EXEC
-/// after WATCH, for what publishes, for a script that has never ended, and for reads whose reply
-/// differs between replicas or would change in Lua.
+/// Returns false if the command must have a proposal of its own: a step, EXEC after WATCH, what
+/// publishes, EVAL_RO, a script that has never ended, or a read whose reply differs between
+/// replicas or would change in Lua.
 bool may_join_group(const QuorumCommand& command);
 
 /// Returns true if the reply is a map or a set, whose order Lua keeps only in RESP2.
@@ -42,7 +42,7 @@ struct PlannedMember {
   char letter = 0;
   std::span<const std::string_view> words;
 
-  bool is_script() const { return letter == 'S' || letter == 'R'; }
+  bool is_script() const { return letter == 'S'; }
 };
 /// Returns the first member, and removes it. REQUIRES: plan_group() has made `arguments`.
 PlannedMember take_planned_member(std::span<const std::string_view>& arguments);

@@ -1,14 +1,12 @@
 // What a key's meta holds so that a sender can recognize its write after the owner's death
-// (proxy/quorum/ownership/in_doubt_writes.h). Neither form has a '|', which the scripts search for.
+// (proxy/quorum/ownership/in_doubt_writes.h). No tag has a '|', which the scripts search for.
 //
-//   a forwarded write   "R" id, and then its recorded reply
-//   a commit group      "G" base, for each forward "R" id first count, "/", and then for each
-//   member
-//                       that has run: the size of its recorded reply, ",", and that reply
+//   a forwarded write   "R" id, and its recorded reply
+//   a commit group      "G" base, "R" id first count for each forward, "/", and the replies
 //
-// `id` is the sender's request id, in 8 characters. `first` and `count` name its members, in 2
-// each. `base` is the version of the value on which the group has run, or empty if that is not
-// known.
+// `id` is the sender's request id, in 8 characters. `first` and `count` name the forward's members,
+// in 2 each. `base` is the version of the value before the group, or empty if that is not known.
+// Each member that has run has a reply: its size, ",", and the recorded reply, which may be empty.
 #pragma once
 
 #include <cstdint>

@@ -4,7 +4,7 @@
 --   T     per command a head, such as "N3", and the arguments. The head is the reply letter (as in
 --         delta; K acts as N; P is a PUBLISH, which the owner sends) and the argument count.
 --   S, R  the script's body, KEYS and ARGV.
---   G     per member a head, such as "T8", and so many words. T, S and R are as above, with one key.
+--   G     per member a head, such as "T8", and so many words. T and S are as above, with one key.
 --         C is a write and Q a read, each as a transaction of one command (commit_group.h).
 -- The commands may read and change the expiry, so the key has a native expiry while they run.
 local is_group = ARGV[9] == 'G'
@@ -121,7 +121,7 @@ local function are_words(count, words)
   return true
 end
 local running, unnoted = nil, 0  -- `running` is where the running script begins in ARGV
-local function confined(call, script, is_read_only)
+local function confined(call, script)
   return function(name, ...)
     -- Some servers run the metamethods of the reply, after the commit.
     if running ~= script then return end
@@ -146,7 +146,7 @@ local function confined(call, script, is_read_only)
       if call == real.call then error({err = text}) end
       return {err = text}
     end
-    if is_read_only and keys[1] and not string.find(reading, command, 1, true) then
+    if ARGV[9] == 'R' and keys[1] and not string.find(reading, command, 1, true) then
       local text = 'ERR Write commands are not allowed from read-only scripts.'
       if call == real.call then error({err = text}) end
       return {err = text}
@@ -170,7 +170,7 @@ local hiding = 'local redis,server,KEYS,ARGV,_G,load,loadstring,getfenv,setfenv,
   '(...)(); '
 local compiled = {}
 -- Runs the script in ARGV[first..last]. Returns its reply, and true if it cannot be compiled.
-local function run_script(first, last, is_read_only)
+local function run_script(first, last)
   local body, problem = compiled[ARGV[first]], nil
   if not body then body, problem = loadstring(hiding .. ARGV[first], '@user_script') end
   if not body then return {err = 'ERR Error compiling script (new function): ' .. problem}, true end
@@ -179,8 +179,7 @@ local function run_script(first, last, is_read_only)
   for i = 1, key_count do names[i] = ARGV[first + i] end
   for i = first + key_count + 1, last do arguments[#arguments + 1] = ARGV[i] end
   for name, value in pairs(redis) do offered[name] = value end
-  offered.call = confined(real.call, first, is_read_only)
-  offered.pcall = confined(real.pcall, first, is_read_only)
+  offered.call, offered.pcall = confined(real.call, first), confined(real.pcall, first)
   -- The server's AOF must get the key together with its meta.
   offered.set_repl = function() end
   -- The script can also call hand_over, as `...`, but gets nothing: a user's guard hides `offered`.
@@ -221,8 +220,8 @@ local function run_group()
   while i <= #ARGV and reply_room >= 0 do
     local member, first, last = string.sub(ARGV[i], 1, 1), queued(i)
     local reply
-    if member == 'S' or member == 'R' then
-      reply = run_script(first, last, member == 'R') or nil
+    if member == 'S' then
+      reply = run_script(first, last) or nil
     else
       reply = run_commands(first, last)
       if member ~= 'T' then reply = reply[1][1] end
@@ -248,7 +247,7 @@ if is_group then
   reply, record = run_group()
 else
   local is_invalid
-  reply, is_invalid = run_script(10, #ARGV, ARGV[9] == 'R')
+  reply, is_invalid = run_script(10, #ARGV)
   real.setresp(2)
   if is_invalid then
     if native then redis.call('PERSIST', key) end

@@ -25,7 +25,7 @@ bool is_bound_to_term(const Operation& operation) {
 base::Duration timeout_at_owner(const Context& context, const Operation& operation) {
   const base::Instant due = context.now() + context.time_for_reply();
   if (operation.caller.deadline >= due + context.forwarded_timeout() ||
-      !context.table().has_commit_groups()) {
+      operation.identity.is_query || !context.table().has_commit_groups()) {
     return {};
   }
   return std::max<base::Duration>(operation.caller.deadline - due, std::chrono::milliseconds(1));

@@ -11,7 +11,7 @@ SCRIPTS = [
     "local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('PEXPIRE', KEYS[1], 99000) end return n",
     "return {true, false, 3.5, {ok = 'fine'}, {err = 'MINE nested'}, {ARGV[1]}}",
     "return redis.call('GET', KEYS[1]) == ARGV[1]",
-    "redis.setresp(3) return redis.pcall('HGETALL', KEYS[1])['err'] ~= nil",
+    "redis.setresp(3) return redis.pcall('HGETALL', KEYS[1])['err'] and 1",
     "redis.call('INCRBY', KEYS[1], 10) if ARGV[1] ~= '' then return redis.error_reply('MINE late') end",
     "return redis.call('PTTL', KEYS[1]) > 0 and string.rep('x', 300)",
 ]
@@ -78,7 +78,9 @@ class HotKey(QuorumTest):
     def test_a_new_proxy_is_refused_once_by_each_owner(self):
         self.distant("abc")
         self.distance.delay = 0
-        wait_until(lambda: sum(one.proxy.metric("quorate_replication_owned_slots") for one in self.members) == 4096, "owners")
+        wait_until(
+            lambda: sum(one.proxy.metric("quorate_replication_owned_slots") for one in self.members) == 4096, "owners"
+        )
         sidecar = self.join("sidecar", self.members, self.pool, role="observer").proxy
         sidecar.wait_until_ready()
         with Resp(sidecar.address()) as client:

@@ -344,7 +344,8 @@ TEST_CASE("byzantine: a forged state is outvoted and repaired while a correct se
   scene.cut(0, 2);
   scene.cut(1, 2);
   scene.forge(3);
-  CHECK(scene.soon(1, {"get", "{k}"}) == "ok $1 v");
+  // The replicas take turns to send the value.
+  for (int i = 0; i < 4; ++i) CHECK(scene.soon(1, {"get", "{k}"}) == "ok $1 v");
   CHECK(scene.accused() == "3");
   CHECK(scene.is_repaired(3));
 }

@@ -57,7 +57,8 @@ TEST_CASE("quorum: waiting commands share one forward and one version, and keep 
       const uint64_t forwards = scene.counters(proxy).forwards;
       scene.block(proxy);
       const Ids ids = scene.submit_all(
-          proxy, {kIncr, kGet, {"set", "{k}", "x"}, kIncr, {"strlen", "{k}"}, {"del", "{k}"}, kIncr});
+          proxy,
+          {kIncr, kGet, {"set", "{k}", "x"}, kIncr, {"strlen", "{k}"}, {"del", "{k}"}, kIncr});
       scene.release();
       CHECK(scene.ends_of(ids) == Words{"ok :1", "ok $1 1", "ok +OK",
                                         "ok -ERR value is not an integer or out of range", "ok :1",
@@ -99,7 +100,8 @@ TEST_CASE("quorum: the members after a large reply run in the next group, in the
     HotKey scene;
     REQUIRE(scene.call(0, {"del", "{k}"}) == "ok :1");
     const std::string large(quorum::limits::kGroupReplyBytes, 'x');
-    for (const std::string& element : Words{"a", large, "b"}) scene.call(0, {"rpush", "{k}", element});
+    for (const std::string& element : Words{"a", large, "b"})
+      scene.call(0, {"rpush", "{k}", element});
     scene.block(proxy);
     const Words pop = {"lpop", "{k}"};
     const Ids ids = scene.submit_all(proxy, {pop, {"lindex", "{k}", "0"}, pop, pop, pop});
@@ -126,7 +128,8 @@ TEST_CASE("quorum: a commit group that changes nothing gets no version") {
     const Ids ids = scene.submit_all(1, {{"setnx", "{k}", "1"}, read, read, {"llen", "{k}"}, kGet});
     scene.release();
     const std::string reply = read == kGet ? "ok $1 0" : "ok :1";
-    const std::string wrong_type = "ok -WRONGTYPE Operation against a key holding the wrong kind of value";
+    const std::string wrong_type =
+        "ok -WRONGTYPE Operation against a key holding the wrong kind of value";
     CHECK(scene.ends_of(ids) == Words{"ok :0", reply, reply, wrong_type, "ok $1 0"});
     CHECK(scene.counters(1).commit_groups == 1);
     CHECK(scene.counter() == counter);
@@ -146,6 +149,7 @@ TEST_CASE("quorum: each sender settles its part of a dead owner's group, however
   for (uint32_t reached = 0; reached <= 3; ++reached) {
     CAPTURE(reached);
     HotKey scene;
+    scene.call(2, {"setnx", "{k}", "0"});  // its reply tells the owner's latest version
     scene.block(1);
     const Ids grouped = scene.submit_all(1, {kIncr, kIncr});
     scene.submit(0, {"setnx", "{k}", "0"});  // the owner is busy while the forwards arrive
@@ -177,7 +181,8 @@ TEST_CASE("quorum: the record of a group that was not chosen settles no write as
   scene.hold_answers(0, 0);  // only this replica gets the group
   scene.give_to(3);
   scene.tell(3);
-  const uint64_t other = scene.submit(3, {"append", "{k}", "x"});  // the others agree, and outvote it
+  const uint64_t other =
+      scene.submit(3, {"append", "{k}", "x"});  // the others agree, and outvote it
   REQUIRE(scene.end_of(other) == "ok :2");
   for (const uint32_t proxy : {1U, 2U}) {
     scene.tell(proxy);
@@ -185,6 +190,30 @@ TEST_CASE("quorum: the record of a group that was not chosen settles no write as
   }
   scene.pass(100ms);
   for (const uint64_t id : {first, second}) CHECK_FALSE(scene.end_of(id).starts_with("ok :"));
+}
+
+TEST_CASE("quorum: a member keeps its time when an older member of its group runs out of it") {
+  for (const bool owner_dies : {false, true}) {
+    HotKey scene;
+    scene.block(1);
+    const uint64_t old = scene.submit(1, kIncr);
+    scene.pass(280ms);  // of 400
+    const uint64_t fresh = scene.submit(1, kIncr);
+    scene.let_step();
+    scene.pass(150ms);
+    CHECK(scene.end_of(old).starts_with("unknown"));
+    if (owner_dies) {
+      scene.give_to(2);
+      for (const uint32_t proxy : {1U, 2U}) scene.tell(proxy);
+      for (uint32_t i = 0; i < 3; ++i) scene.hold(2, i);
+      scene.lose_peer(1, 0);
+      scene.pass(20ms);
+      for (uint32_t i = 0; i < 3; ++i) scene.flow(2, i);
+    } else {
+      scene.release();
+    }
+    CHECK(scene.end_of(fresh) == "ok :2");
+  }
 }
 
 TEST_CASE("quorum: an overloaded key refuses commands in time, and leaves no outcome unknown") {
