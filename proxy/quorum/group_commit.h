@@ -1,5 +1,5 @@
 // GroupCommit: lets the commands that wait for one key share one forward and one proposal
-// (backends/redis/quorum/commit_group.h). No command waits for a group to fill.
+// (backends/redis/quorum/commit_group.h).
 //
 //   queue   a b c d e   ── form ──►   G(a b c) d e   ── on_answer ──►   G c d e    if c has not run
 //

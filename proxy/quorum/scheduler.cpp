@@ -45,6 +45,7 @@ void Scheduler::on_time() {
   timers_.run(Timer::kHedge, hedge);
   timers_.run(Timer::kSweepTimeout, hedge);
   timers_.run(Timer::kRetry, [this](Operation& operation) { on_retry(operation); });
+  timers_.run(Timer::kCommitDelay, [this](Operation& group) { operations_.finish(group); });
   timers_.run(Timer::kNoRoom, [this](Operation& operation) { router_.route(operation); });
 }
 

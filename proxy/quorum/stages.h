@@ -70,6 +70,12 @@ struct Routing {};
 struct Forwarded {
   cluster::SessionId to{};
   uint32_t stamp = 0;  ///< the upper half of the ForwardId
+  base::Instant sent_at{};
+};
+/// A forwarded commit group has ended, and holds its key until its clients have sent their next
+/// commands, or for limits::kCommitDelay.
+struct CommitDelay {
+  uint32_t awaited = 0;  ///< commands
 };
 /// This worker is installing a term for the slot.
 struct WaitingForSlot {};
@@ -102,7 +108,7 @@ struct Ready {
 };
 
 using OperationStage =
-    std::variant<Unused, Queued, Reading, Inconclusive, Grouped, Routing, Forwarded, WaitingForSlot,
+    std::variant<Unused, Queued, Reading, Inconclusive, Grouped, Routing, Forwarded, CommitDelay, WaitingForSlot,
                  OwnerReading, Proposing, Repairing, Blocked, Transacting, Ready>;
 
 }  // namespace quorate::quorum

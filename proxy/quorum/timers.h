@@ -23,6 +23,7 @@ enum class Timer : uint8_t {
   kHedge,         ///< a read stops waiting for slow replicas
   kSweepTimeout,  ///< a sweep's read stops waiting for slow replicas
   kRetry,
+  kCommitDelay,
   kNoRoom,  ///< a forward found the connection to the owner full, and tries again
   kEnd,
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/redis/quorum/commit_group.h"
 #include "consensus/base/random.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/limits.h"
@@ -256,7 +257,7 @@ void OwnerRouter::on_forward_reply(ForwardId id, End end, std::string_view reply
   Operation* found = operations_.at(static_cast<uint32_t>(number));
   if (found == nullptr || !found->is<Forwarded>()) return;
   Operation& operation = *found;
-  const auto [to, stamp] = operation.as<Forwarded>();
+  const auto [to, stamp, sent_at] = operation.as<Forwarded>();
   if (stamp != number >> 32) return;
   const uint16_t slot = operation.key->slot;
   const bool is_congested = end == End::kNotDelivered && !reply.empty();
@@ -303,8 +304,27 @@ void OwnerRouter::on_forward_reply(ForwardId id, End end, std::string_view reply
         operations_.answer_unknown(operation);
         return operations_.finish(operation);
       }
-      return operations_.end_with(operation, end, reply);
+      operation.reply.assign(reply);
+      operations_.answer(operation, end);
+      if (end == End::kSucceeded && delays_next_group(operation, sent_at)) return;
+      return operations_.finish(operation);
   }
+}
+
+bool OwnerRouter::delays_next_group(Operation& group, base::Instant sent_at) {
+  const uint32_t members = group.command.member_count();
+  if (members < limits::kCommitSiblings || context_.now() - sent_at < 2 * limits::kCommitDelay)
+    return false;
+  // A group that is half full gains too little.
+  uint32_t room = redis::kMaxGroupMembers / 2;
+  size_t bytes = 0;
+  for (const Operation* waiting = group.next; waiting != nullptr; waiting = waiting->next) {
+    bytes += waiting->command.size();
+    if (--room == 0 || bytes > redis::kMaxGroupBytes / 2) return false;
+  }
+  group.enter<CommitDelay>().awaited = std::min(members, room);
+  timers_.arm(Timer::kCommitDelay, group, limits::kCommitDelay);
+  return true;
 }
 
 void OwnerRouter::on_forward_timeout(Operation& operation) {
@@ -335,7 +355,7 @@ void OwnerRouter::forward(Operation& operation, cluster::SessionId to) {
     return timers_.arm(Timer::kNoRoom, operation, limits::kNoRoomDelay);
   }
   if (++forward_stamp_ == 0) forward_stamp_ = 1;
-  operation.enter<Forwarded>() = {to, forward_stamp_};
+  operation.enter<Forwarded>() = {to, forward_stamp_, context_.now()};
   ++counters_.forwards;
   if (!operation.identity.is_query) {
     // Another worker of this process cannot be lost.

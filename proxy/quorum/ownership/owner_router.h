@@ -77,6 +77,8 @@ class OwnerRouter : OwnerRouterDependencies {
   void tell_terms(Operation& operation);
   void run_under_term(Operation& step);
   void forward(Operation& operation, cluster::SessionId to);
+  /// Returns true if the answered operation is a commit group that enters CommitDelay.
+  bool delays_next_group(Operation& group, base::Instant sent_at);
   void end_as_not_owner(Operation& operation);
   void end_lost_write(Operation& operation);
   /// Starts the query for a write of this version. `reply` is that of End::kInDoubt.

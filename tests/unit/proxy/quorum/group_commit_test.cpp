@@ -111,6 +111,23 @@ TEST_CASE("quorum: the members after a large reply run in the next group, in the
   }
 }
 
+TEST_CASE("quorum: after a slow forward, the next group waits a moment for the same clients") {
+  for (const size_t next : {4U, 3U}) {
+    HotKey scene;
+    scene.block(1);
+    scene.submit_all(1, std::vector(4, kIncr));
+    scene.let_step();
+    scene.pass(3ms);
+    scene.release();
+    const uint64_t forwards = scene.counters(1).forwards;
+    const Ids ids = scene.submit_all(1, std::vector(next, kIncr));
+    CHECK(scene.end_of(ids.front()).empty() == (next == 3));
+    scene.pass(quorum::limits::kCommitDelay);
+    CHECK(scene.end_of(ids.back()) == "ok :" + std::to_string(4 + next));
+    CHECK(scene.counters(1).forwards == forwards + 1);
+  }
+}
+
 TEST_CASE("quorum: full servers refuse only the members that need memory") {
   HotKey scene;
   scene.block(1);
