@@ -49,6 +49,11 @@ class PeerLink {
   /// Returns true for an incoming link that has received an observer's message.
   bool is_observer() const { return is_observer_; }
   void set_observer(bool observer) { is_observer_ = observer; }
+  /// Returns true for an incoming link that carries neither Raft nor an observer's subscription.
+  bool is_for_forwards_of_observer() const {
+    return purpose_ == Purpose::kIncoming && !is_observer_ && established() &&
+           raft::number(connection_->remote().member) == 0;
+  }
 
   /// Returns true for a link that is only for drill messages. REQUIRES: the handshake is complete.
   bool is_drill_link() const;
@@ -62,6 +67,8 @@ class PeerLink {
              const std::optional<tls::Certificate>& certificate);
   /// Closes the socket. The link must not write afterwards.
   void close();
+  /// REQUIRES: begin() was called.
+  void want_reading(bool wanted) { stream_->want_reading(wanted); }
   /// Returns true if these bytes complete the handshake.
   bool receive(std::string_view bytes);
   /// Queues a frame. REQUIRES: begin() was called.

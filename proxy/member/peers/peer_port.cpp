@@ -21,6 +21,8 @@ constexpr std::chrono::milliseconds kIdlePortTick{1100};
 constexpr int kBacklog = 4096;  // all observers of a failed voter come at once
 constexpr io::HandshakeLimits kPeerHandshakes{.max = 4096, .timeout = 2s};
 constexpr size_t kLongestQuestion = 4096;
+/// They take the control thread about a millisecond.
+constexpr size_t kForwardsPerTurn = 1024;
 
 }  // namespace
 
@@ -51,6 +53,9 @@ PeerPort::~PeerPort() { ASSERT(timer_.is_closed()); }
 
 int PeerPort::listen(int descriptor) {
   tick_soon();
+  next_turn_ = new uv_idle_t;
+  uv_idle_init(loop_, next_turn_);
+  next_turn_->data = this;
   listener_ = new uv_tcp_t;
   uv_tcp_init(loop_, listener_);
   listener_->data = this;
@@ -71,6 +76,8 @@ void PeerPort::close() {
   if (listener_ != nullptr) {
     uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(listener_, nullptr)),
              [](uv_handle_t* handle) { delete reinterpret_cast<uv_tcp_t*>(handle); });
+    uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(next_turn_, nullptr)),
+             [](uv_handle_t* handle) { delete reinterpret_cast<uv_idle_t*>(handle); });
   }
   timer_.close();
 }
@@ -128,6 +135,32 @@ void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
     link.ask_time(common::monotonic_now());  // first: the time must be known before a slot is owned
     on_established(link);
   }
+  if (is_new || forwards_ < kForwardsPerTurn || !link.is_for_forwards_of_observer())
+    return take_input(id, is_new);
+  link.want_reading(false);
+  deferred_.push_back(id);
+}
+
+void PeerPort::count_forward() {
+  if (++forwards_ != kForwardsPerTurn) return;
+  uv_idle_start(next_turn_,
+                [](uv_idle_t* handle) { static_cast<PeerPort*>(handle->data)->on_next_turn(); });
+}
+
+void PeerPort::on_next_turn() {
+  uv_idle_stop(next_turn_);
+  forwards_ = 0;
+  while (!deferred_.empty() && forwards_ < kForwardsPerTurn) {
+    const uint64_t id = deferred_.front();
+    deferred_.pop_front();
+    if (PeerLink* link = links_.find(id)) {
+      link->want_reading(true);
+      take_input(id, false);
+    }
+  }
+}
+
+void PeerPort::take_input(uint64_t id, bool is_new) {
   const Taken taken = take_frames(id);
   if (taken.forwards && upcalls_.after_forwards) upcalls_.after_forwards();
   if (PeerLink* open = learns_voter_keys_ ? links_.find(id) : nullptr) follow_voter_keys(*open);
@@ -247,6 +280,7 @@ bool PeerPort::dispatch(PeerLink& link, peer::Frame& frame) {
       return upcalls_.on_observer_message(group::ConnectionId{id}, frame.payload);
     case peer::FrameKind::kForward:
       if (link.purpose() != Purpose::kIncoming) return false;
+      count_forward();
       return !upcalls_.on_forward || upcalls_.on_forward(id, frame.payload, std::move(frame.more));
     case peer::FrameKind::kForwardReply:
       if (link.purpose() != Purpose::kMember) return false;

@@ -9,10 +9,14 @@
 // With [cluster] tls, every connection begins with a mutual TLS handshake (peer_port_opening.cpp).
 // peer::Connection does the framing and the authentication, and limits the queues. PeerOutbox only
 // queues a message; flush() writes. The loop delivers received messages through the upcalls.
+//
+// Observers are many, and their forwards must not starve Raft. So one turn of the loop takes about
+// kForwardsPerTurn forwards. Then the links that bring more wait in a queue, and are not read.
 #pragma once
 
 #include <uv.h>
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -158,7 +162,10 @@ class PeerPort final : private io::Stream::Listener {
     bool forwards = false;
     bool others = false;
   };
+  void take_input(uint64_t id, bool is_new);
   Taken take_frames(uint64_t id);
+  void count_forward();
+  void on_next_turn();
   bool dispatch(PeerLink& link, peer::Frame& frame);
   void on_established(PeerLink& link);
   void follow_voter_keys(PeerLink& link);
@@ -194,6 +201,9 @@ class PeerPort final : private io::Stream::Listener {
   DrillLinks drill_links_{links_, local_};
   PeerFaults faults_;  ///< empty while no fault is active
   uv_tcp_t* listener_ = nullptr;
+  uv_idle_t* next_turn_ = nullptr;  ///< exists with listener_
+  size_t forwards_ = 0;             ///< received since the last on_next_turn()
+  std::deque<uint64_t> deferred_;   ///< links whose input waits for a later turn
   common::Timer timer_;
   bool is_idle_ = false;
   peer::PeerBudget budget_;

@@ -83,8 +83,8 @@ class Peer:
             raise PermissionError(payload.decode())
         return payload
 
-    def send(self, kind, payload):
-        data = frame(kind, payload)
+    def send(self, kind, payload, times=1):
+        data = frame(kind, payload) * times
         if self.tls:
             self.socket.sendall(data)
             return

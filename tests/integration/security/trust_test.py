@@ -1,5 +1,6 @@
 """Access control on the peer port and the admin port, and the addresses that receive passwords."""
 
+import contextlib
 import socket
 import struct
 import threading
@@ -8,7 +9,7 @@ import harness
 from harness import QUORATE, connect, run, slow, wait_until
 from harness.cluster import SECRET
 from harness.fakes import FakeRedis
-from harness.peer import FOLLOW, FORWARD, FORWARD_REPLY, MEMBER, PIECE, REQUEST, RESPONSE, Peer, frame
+from harness.peer import ASK_TIME, FOLLOW, FORWARD, FORWARD_REPLY, MEMBER, PIECE, REQUEST, RESPONSE, TIME, Peer, frame
 from harness.quorum import QuorumTest
 from harness.resp import Resp
 from security.peer_sessions import OBSERVER_SECRET, RESTRICTED, change, forged_forward, open_session, refused
@@ -47,6 +48,20 @@ class Frames(QuorumTest):
                 peer.send(PIECE, struct.pack("<BBI", lane, FORWARD, 300 << 20) + b"x")
             peer.wait_for_end()
         self.assertEqual(refused(self.voter, "frame"), 1)
+
+    def test_a_member_does_not_wait_for_all_forwards_of_the_observers(self):
+        with contextlib.ExitStack() as stack:
+            member = stack.enter_context(Peer(self.voter.peer, SECRET, member=9))
+            observers = [stack.enter_context(Peer(self.voter.peer, SECRET)) for _ in range(8)]
+            self.voter.proxy.freeze()
+            for observer in observers:
+                observer.send(FORWARD, forged_forward(b"INCR", b"k"), times=300)
+            for peer in (*observers, member):
+                peer.send(ASK_TIME, bytes(8))
+            self.voter.proxy.thaw()
+            # The voter's clock shows the order in which it has answered.
+            of_member, *of_observers = (struct.unpack_from("<16xQ", one.receive(TIME)) for one in (member, *observers))
+        self.assertLess(of_member, max(of_observers))
 
     def test_guesses_of_the_secret_are_counted_and_logged(self):
         for guess in range(20):
