@@ -17,8 +17,8 @@
 namespace quorate::quorum {
 
 struct Options {
-  uint32_t worker = 0;   ///< this worker's number; it may own slots with slot % workers == worker
-  uint32_t workers = 1;  ///< the number of workers in this process
+  uint32_t worker = 0;   ///< this worker's rank; it may own slots with slot % workers == worker
+  uint32_t workers = 1;  ///< those that own slots; a worker with a higher rank owns none
   base::Duration request_timeout{};
   uint64_t seed = 0;
   cluster::PoolSerial pool{};

@@ -28,7 +28,7 @@ constexpr std::string_view kNotServed =
 }  // namespace
 
 Coordinator::Coordinator(const Options& options) : context_(options) {
-  ASSERT(options.workers > 0 && options.worker < options.workers);
+  ASSERT(options.workers > 0);
 }
 
 Coordinator::~Coordinator() = default;

@@ -6,6 +6,7 @@
 #include "backends/redis/identity.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/quorum/quorum_links.h"
+#include "proxy/relay/shared/forward.h"
 
 namespace quorate::redis {
 
@@ -44,16 +45,20 @@ void QuorumPools::adopt() {
     if (pools_.size() <= pool->id) pools_.resize(pool->id + 1);
     auto& replicas = pools_[pool->id];
     if (replicas == nullptr) {
+      const relay::OwnerWorkers owners(pool->replica_table->pool(), relay_.facts.workers);
+      const uint32_t rank = owners.rank_of(relay_.worker);
+      // The tables of keys fill only in the workers that own slots.
+      const size_t shares = rank < owners.count() ? relay_.facts.workers / owners.count() : 1;
       replicas = std::make_unique<QuorumPool>(
           relay_, pool->id,
-          quorum::Options{.worker = relay_.worker,
-                          .workers = relay_.facts.workers,
+          quorum::Options{.worker = rank,
+                          .workers = owners.count(),
                           .request_timeout = pool->limits.request_timeout,
                           .seed = relay_.random.next(),
                           .pool = pool->replica_table->pool(),
                           .sweep_rate = pool->limits.sweep_rate,
-                          .cache_bytes = relay_.memory.share(kCacheDivisor),
-                          .expiry_bytes = relay_.memory.share(kExpiriesDivisor),
+                          .cache_bytes = shares * relay_.memory.share(kCacheDivisor),
+                          .expiry_bytes = shares * relay_.memory.share(kExpiriesDivisor),
                           .value_bytes = relay_.memory.share(kValuesDivisor),
                           .mac_key = pool->mac_key});
       replicas->coordinator.set_drain_stage(drain_stage_, now());

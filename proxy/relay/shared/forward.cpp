@@ -1,5 +1,6 @@
 #include "proxy/relay/shared/forward.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "consensus/base/fields.h"
@@ -27,6 +28,11 @@ struct ForwardFormat {
 };
 
 }  // namespace
+
+OwnerWorkers::OwnerWorkers(cluster::PoolSerial pool, uint32_t workers)
+    : workers_(workers),
+      count_(std::max(workers / 4, std::min(workers, 2U))),
+      first_(cluster::number(pool) % workers * count_ % workers) {}
 
 void cut(Forward& forward, size_t piece) {
   if (forward.bytes.size() <= piece) return;

@@ -57,8 +57,25 @@ struct Forward {
 /// grows.
 inline constexpr size_t kUsualForwards = 6;
 
-/// Returns the worker that handles `slot` in a process with `workers` workers.
-inline uint32_t worker_of(uint16_t slot, uint32_t workers) { return slot % workers; }
+/// The workers of a process that own the slots of a pool. They never change while it runs.
+///
+/// Each of them sends its own batches, and a batch costs a server as much as five writes. So they
+/// are few: a quarter of the workers, but at least two. Pools take the workers in turn.
+class OwnerWorkers {
+ public:
+  OwnerWorkers(cluster::PoolSerial pool, uint32_t workers);
+
+  uint32_t count() const { return count_; }
+  /// Returns the worker's place among the owners, or at least count() if it is none of them.
+  uint32_t rank_of(uint32_t worker) const { return (worker + workers_ - first_) % workers_; }
+  /// Returns the worker whose rank is slot % count().
+  uint32_t worker_of(uint16_t slot) const { return (first_ + slot % count_) % workers_; }
+
+ private:
+  uint32_t workers_;
+  uint32_t count_;
+  uint32_t first_;
+};
 
 /// Cuts the payload into pieces of `piece` bytes: the first stays in `bytes`, the rest go to
 /// `more`.

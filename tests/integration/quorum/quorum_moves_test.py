@@ -377,6 +377,16 @@ class Workers(MovesTest):
         self.judge(record, members, 0.95)
         self.wait_until_the_same(servers)
 
+    def test_each_of_five_workers_serves_all_keys_though_two_own_the_slots(self):
+        self.workers = 5
+        members, _ = self.quorum(proxies="ab")
+        for number in range(20):
+            with Resp(members[number % 2].proxy.address()) as client:
+                for i in range(8):
+                    wait_until(lambda: client.ask("SET", f"key {i}", number) == b"OK", f"key {i} to be served")
+                    self.assertEqual(client.ask("GET", f"key {i}"), b"%d" % number)
+        wait_until(lambda: sum(self.replication(one)[0]["sweep"]["in_sync"] for one in members) == 4096, "the sweeps")
+
     def test_one_proxy_that_is_left_serves_all_keys_through_each_of_its_workers(self):
         self.workers = 2
         members, _ = self.quorum()

@@ -17,6 +17,10 @@ constexpr size_t kSmallReplyBytes = 4 * limits::kKiB;
 /// A reply is joined, and copied to its operation, to its RESP2 form and to the client's output.
 constexpr size_t kCopiesOfReply = 4;
 
+uint32_t owner_of(const relay::ForwardHeader& header, size_t workers) {
+  return relay::OwnerWorkers(header.pool, static_cast<uint32_t>(workers)).worker_of(header.slot);
+}
+
 }  // namespace
 
 void Forwarding::deliver(std::vector<relay::Forward> forwards) {
@@ -27,10 +31,9 @@ void Forwarding::deliver(std::vector<relay::Forward> forwards) {
       continue;
     }
     if (forward.is_reply) admit_reply(forward);
-    const auto workers = static_cast<uint32_t>(workers_.size());
     const uint32_t target =
-        forward.is_reply ? forward.header.worker : relay::worker_of(forward.header.slot, workers);
-    here.resize(workers);
+        forward.is_reply ? forward.header.worker : owner_of(forward.header, workers_.size());
+    here.resize(workers_.size());
     here[target].push_back(std::move(forward));
   }
   for (size_t i = 0; i < here.size(); ++i) {
@@ -135,8 +138,8 @@ bool Forwarding::on_request(uint64_t reply_to, std::string_view bytes, member::P
     reply(forward->header, reply_to, redis::Forwards::no_room());
     return true;
   }
-  const auto workers = static_cast<uint32_t>(workers_.size());
-  return put(relay::worker_of(forward->header.slot, workers), std::move(*forward));
+  const uint32_t owner = owner_of(forward->header, workers_.size());
+  return put(owner, std::move(*forward));
 }
 
 /// Returns the outcome for a restricted observer that may not use the pool, or nullopt.

@@ -65,11 +65,29 @@ TEST_CASE("a forward that was cut is joined again, and a short one is left as it
   }
 }
 
-TEST_CASE("every worker of a process answers for as many slots as every other") {
-  std::array<int, 3> slots{};
-  for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) ++slots[worker_of(slot, 3)];
-  CHECK(slots[0] - slots[2] <= 1);
-  CHECK(slots[0] >= slots[1]);
+TEST_CASE("a forward goes to the only worker whose rank fits its slot") {
+  for (uint32_t workers = 1; workers <= 17; ++workers) {
+    for (uint32_t pool = 1; pool <= 5; ++pool) {
+      const OwnerWorkers owners(cluster::PoolSerial{pool}, workers);
+      for (uint16_t slot = 0; slot < 12; ++slot) {
+        CHECK(owners.worker_of(slot) < workers);
+        for (uint32_t worker = 0; worker < workers; ++worker) {
+          CHECK((owners.rank_of(worker) == slot % owners.count()) ==
+                (worker == owners.worker_of(slot)));
+        }
+      }
+    }
+  }
+}
+
+TEST_CASE("four pools have two of eight workers each") {
+  std::array<int, 8> slots{};
+  for (uint32_t pool = 1; pool <= 4; ++pool) {
+    const OwnerWorkers owners(cluster::PoolSerial{pool}, 8);
+    for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) ++slots[owners.worker_of(slot)];
+    CHECK(owners.count() == 2);
+  }
+  for (const int owned : slots) CHECK(owned == cluster::kSlots / 2);
 }
 
 }  // namespace quorate::relay
