@@ -1,6 +1,6 @@
 """`make bench NAME=zones`: a pool with consistency = "quorum", with a delay between all hosts.
 
-    zones --build build                  writes bench/results/zones.md (7 minutes)
+    zones --build build                  writes bench/results/zones.md (9 minutes)
     zones --build build --mode quick     a short round into BUILD/bench-results
     zones --build build hot_key reads    repeats these parts and keeps the other results
 
@@ -29,6 +29,7 @@ def main():
     ClusterTest.TIMES = {}  # the defaults
     import hot_key
     import one_client
+    import threads
     import zones_page
 
     seconds, count = (8, 9) if run.full else (1, 3)
@@ -44,6 +45,8 @@ def main():
         "far_voter": compared(one_client.far_voter, 10 * count, 2 * seconds),
         "new_sidecar": compared(one_client.new_sidecar, 100 if run.full else 15),
         "modes": lambda: one_client.modes(count),
+        "workers": compared(threads.workers, count // 3, seconds / 6),
+        "control_thread": compared(threads.control_thread, seconds * 0.6),
     }
     run.measure(parts, zones_page.write)
 

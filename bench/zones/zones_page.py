@@ -30,6 +30,16 @@ SECTIONS = {
         "Round trips of each mode, from a sidecar",
         f"The far replica is {FAR_MS // LONG_MS} round trips away. Only SET NX uses a key for the first time.",
     ),
+    "workers": (
+        "CPU time of a SET, in pipelines of 16, without a delay",
+        "Target: with 8 workers in each proxy, the servers take at most 1.5 times as much as with one.",
+    ),
+    "control_thread": (
+        "Forwards saturate one voter's control thread",
+        "60 clients send pipelines of SET to six sidecars, without a delay. The thread shares a core with a busy "
+        "loop, and gets about 3.5 % of it. A reply of the admin port takes more than one turn of the thread's "
+        "loop, and a heartbeat is late by at most one. The election timeout is 200 ms. Target: no election.",
+    ),
 }
 
 
