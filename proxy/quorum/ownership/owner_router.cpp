@@ -105,6 +105,7 @@ void OwnerRouter::run_here(Operation& operation) {
       (context_.is_leaving() || !slots_.begin_install(slot))) {
     return route_later(operation);
   }
+  slots_.hurry_install(slot);
   operation.enter<WaitingForSlot>();
   waiting_[slot].push_back(operation.ref());
 }

@@ -85,7 +85,7 @@ void SlotOwnership::adopt(const cluster::ReplicaTable* before, bool is_new_sessi
       old_set.assign(*before, slot);
       const bool is_other_set = !same_replicas(old_set, new_set);
       if (is_other_set && mutated(Mutation::kSkipInstallOfNewReplicas)) continue;
-      if (is_late || is_other_set) begin_install(slot);
+      if (is_late || is_other_set) install_again(slot);
     }
     const bool wanted = state.owner == context_.self() && context_.has_session() &&
                         context_.is_for_this_worker(slot);
@@ -132,12 +132,31 @@ uint32_t SlotOwnership::count_unowned() const {
     const cluster::SessionId recorded = context_.table().slot(slot).owner;
     const bool is_due = context_.is_for_this_worker(slot) &&
                         (recorded == context_.self() || recorded == cluster::SessionId{});
-    if (is_due && !is_owned(slot)) ++unowned;
+    if (is_due && !is_owned(slot) && !slots_[slot].is_deferred) ++unowned;
   }
   return unowned;
 }
 
 bool SlotOwnership::begin_install(uint16_t slot, base::Term above) {
+  if (!choose_term(slot, above)) return false;
+  slots_[slot].is_deferred ? hurry_install(slot) : send_installs(slot);
+  return true;
+}
+
+void SlotOwnership::install_again(uint16_t slot) {
+  if (!choose_term(slot)) return;
+  if (!slots_[slot].is_deferred) return send_installs(slot);  // a command may be waiting
+  if (!waits_for_turn(slot)) hurry_install(slot);
+}
+
+void SlotOwnership::hurry_install(uint16_t slot) {
+  if (!std::exchange(slots_[slot].is_deferred, false)) return;
+  installing_.push_back(slot);
+  slots_[slot].installing_since = context_.now();
+  send_installs(slot);
+}
+
+bool SlotOwnership::choose_term(uint16_t slot, base::Term above) {
   Slot& state = slots_[slot];
   if (!context_.has_session() || state.is_released) return false;
   if (slot == cluster::kTransactionSlot && state.stage == Slot::Stage::kNotOurs &&
@@ -160,23 +179,27 @@ bool SlotOwnership::begin_install(uint16_t slot, base::Term above) {
     state.term = highest;
   }
   if (state.stage != Slot::Stage::kInstalling) {
-    installing_.push_back(slot);
+    state.is_deferred = true;
     state.installing_since = context_.now();
   }
   state.stage = Slot::Stage::kInstalling;
   state.installed = state.asked = 0;
-  send_installs(slot);
   return true;
 }
 
 void SlotOwnership::install_soon(uint16_t slot) {
+  if (!waits_for_turn(slot)) begin_install(slot);
+}
+
+bool SlotOwnership::waits_for_turn(uint16_t slot) {
   // Every transaction needs kTransactionSlot.
-  if (installing_.size() < limits::kInstallsAtOnce || slot == cluster::kTransactionSlot) {
-    begin_install(slot);
-  } else if (!std::exchange(slots_[slot].is_due, true)) {
+  if (installing_.size() < limits::kInstallsAtOnce || slot == cluster::kTransactionSlot)
+    return false;
+  if (!std::exchange(slots_[slot].is_due, true)) {
     due_.push_back(slot);
     due_at_ = std::min(due_at_, context_.now() + limits::kInstallTimeout);
   }
+  return true;
 }
 
 void SlotOwnership::install_due() {
@@ -184,7 +207,8 @@ void SlotOwnership::install_due() {
     const uint16_t slot = due_.back();
     slots_[slot].is_due = false;
     const bool is_wanted = is_left_to_us(slot) && ReplicaSet(context_.table(), slot).count > 0;
-    if (is_wanted && begin_install(slot)) ++begun;
+    if (slots_[slot].is_deferred || (is_wanted && begin_install(slot))) ++begun;
+    hurry_install(slot);
   }
   due_at_ = due_.empty() ? base::kNever : context_.now() + limits::kInstallTimeout;
 }
@@ -235,6 +259,7 @@ void SlotOwnership::lose(uint16_t slot) {
   if (state.stage == Slot::Stage::kInstalling) std::erase(installing_, slot);
   if (std::exchange(state.is_released, false)) std::erase(released_, slot);
   state.stage = Slot::Stage::kNotOurs;
+  state.is_deferred = false;
   locked_keys_.forget_slot(slot);
   state.attempts = 0;
   const cluster::SessionId by{state.seen.session};
@@ -370,6 +395,7 @@ void SlotOwnership::note_locked_keys(uint16_t slot, const acceptor::Answer& inst
 void SlotOwnership::activate(uint16_t slot) {
   Slot& state = slots_[slot];
   state.stage = Slot::Stage::kOwned;
+  state.is_deferred = false;  // a check of the fences may have installed the term
   state.attempts = 0;
   state.owner = context_.self();
   ++counters_.takeovers;

@@ -38,6 +38,7 @@ struct Slot {
   /// while the running ones end under this worker's term. SlotHandover then gives the slot up.
   bool is_released = false;
   bool is_due = false;         ///< the slot waits for its turn to be installed
+  bool is_deferred = false;    ///< kInstalling: the requests wait for their turn, or for a command
   uint8_t attempts = 0;        ///< failed installs in a row
   ReplicaMask installed = 0;   ///< replicas whose fence holds `term`
   ReplicaMask asked = 0;       ///< replicas with an install in flight
@@ -98,6 +99,8 @@ class SlotOwnership : SlotOwnershipDependencies {
   bool begin_install(uint16_t slot, base::Term above = {});
   /// Begins to install the slot in its turn (limits::kInstallsAtOnce), if it is still left to us.
   void install_soon(uint16_t slot);
+  /// Sends the requests of a deferred install. Does nothing for any other slot.
+  void hurry_install(uint16_t slot);
   void on_install_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
   /// Ends the current term by installing a higher term.
   void bump_term(uint16_t slot, base::Term above = {});
@@ -134,6 +137,12 @@ class SlotOwnership : SlotOwnershipDependencies {
   /// Returns true if the slot's only change is its new owner, which has just become able to own
   /// slots.
   bool goes_to_new_session(uint16_t slot, const cluster::ReplicaTable& before) const;
+  /// Like begin_install(), but leaves the install deferred.
+  bool choose_term(uint16_t slot, base::Term above = {});
+  /// Ends the slot's term at once. The next one is installed in its turn, or for a command.
+  void install_again(uint16_t slot);
+  /// Returns true if the slot's install has to wait for its turn, and has been put into `due_`.
+  bool waits_for_turn(uint16_t slot);
   void send_install(uint16_t slot, const ReplicaSet::Replica& replica);
   void send_installs(uint16_t slot);
   void install_due();
@@ -145,7 +154,7 @@ class SlotOwnership : SlotOwnershipDependencies {
   void check_ownership();
 
   std::vector<Slot> slots_;
-  std::vector<uint16_t> installing_;
+  std::vector<uint16_t> installing_;  // without the deferred ones
   std::vector<uint16_t> released_;
   std::vector<uint16_t> due_;  // the slots with Slot::is_due
   base::Instant due_at_ = base::kNever;

@@ -444,5 +444,30 @@ TEST_CASE("quorum: without a majority nothing is written, and the client is told
   CHECK(scene.call(0, {"set", "{k}other", "x"}) == "ok +OK");
 }
 
+TEST_CASE("quorum: after a change of all slots, a command does not wait for the others' installs") {
+  constexpr size_t kFewRequests = 8 * quorum::limits::kInstallsAtOnce;
+  Scene scene;
+  REQUIRE(scene.slot() > kFewRequests);
+  REQUIRE(scene.slot() < cluster::kSlots - kFewRequests);
+  scene.reconfigure_all_slots(0);
+  scene.tell_all();
+  REQUIRE(scene.owned_slots(0) == cluster::kSlots);
+  REQUIRE(scene.call(0, {"set", "{k}", "1"}) == "ok +OK");
+  for (uint32_t i = 0; i < 3; ++i) scene.hold(0, i);
+  scene.reconfigure_all_slots(0);
+  scene.tell_all();
+  CHECK(scene.owned_slots(0) == 0);
+  CHECK(scene.alarms(0).unowned_slots < kFewRequests);
+  const uint64_t read = scene.submit(0, {"get", "{k}"});
+  const uint64_t write = scene.submit(1, {"set", "{k}other", "2"});
+  for (size_t request = 0; request < kFewRequests; ++request) {
+    for (uint32_t i = 0; i < 3; ++i) scene.let_one(0, i);
+  }
+  CHECK(scene.end_of(read) == "ok $1 1");
+  CHECK(scene.end_of(write) == "ok +OK");
+  for (uint32_t i = 0; i < 3; ++i) scene.flow(0, i);
+  CHECK(scene.owned_slots(0) == cluster::kSlots);
+}
+
 }  // namespace
 }  // namespace quorate::test

@@ -408,6 +408,14 @@ void Scene::give_next_slot_to(uint32_t proxy) {
   publish();
 }
 
+void Scene::reconfigure_all_slots(uint32_t proxy) {
+  for (cluster::SlotRun& run : map_.pools.at(kPool).slots) {
+    run.owner = proxies_[proxy].session;
+    ++run.configuration;
+  }
+  publish();
+}
+
 void Scene::give_to_new_session(uint32_t proxy) {
   const cluster::SessionId id{cluster::number(map_.sessions.rbegin()->first) + 1};
   auto session = map_.sessions.extract(proxies_[proxy].session);

@@ -107,6 +107,8 @@ class Scene {
   void give_to(uint32_t proxy);
   /// Gives the proxy one more slot, which has no keys.
   void give_next_slot_to(uint32_t proxy);
+  /// Gives the proxy all slots, each with a higher configuration, as after the loss of a server.
+  void reconfigure_all_slots(uint32_t proxy);
   /// Replaces the proxy's session by a new one, which gets the slot.
   void give_to_new_session(uint32_t proxy);
   /// Records that the proxy has broken links, and may own no slots.
