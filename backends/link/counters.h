@@ -150,6 +150,9 @@ struct BackendCounters {
   uint64_t repeated_rounds = 0;    ///< rounds that were sent because an earlier round had failed
   LatencyHistogram latency;
   std::array<uint64_t, kErrorCodeNames.size()> error_replies{};  ///< by ErrorCode
+  /// By ErrorCode: the requests of the quorum protocol that the server has refused. The errors of
+  /// clients' commands are not among them.
+  std::array<uint64_t, kErrorCodeNames.size()> refused_requests{};
 
   void count_error(ErrorCode code) { ++error_replies[static_cast<size_t>(code)]; }
 };

@@ -30,7 +30,10 @@ const char* advice_on_write_error(std::string_view code, cluster::Protocol proto
   if (code == "READONLY") return "make the server a primary, or use its primary's address";
   if (code == "MISCONF") return "repair the server's disk, so that it can save again";
   if (code == "NOREPLICAS") return "bring the server's replicas back, which it needs for writes";
-  return "wait until the server has loaded its data";
+  if (code == "LOADING") return "wait until the server has loaded its data";
+  if (code == "BUSY") return "end the script that keeps the server busy, or restart the server";
+  if (code == "NOPERM" || code == "NOAUTH") return "give the pool's user its rights at the server";
+  return "look for the cause in the server's log";
 }
 
 /// Returns a share for each of `pool.nodes`. Samples the ring only if `sampled` is of another one.
@@ -353,13 +356,15 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
 void PoolAssessment::assess_write_errors() {
   Causes causes;
   Ids refusers;
+  std::string_view code;
   uint64_t first_ms = situation_.now_ms;
   uint64_t last_ms = 0;
   for (const auto& [id, backend] : backends_) {
     const WriteRefusal* refusal = situation_.workers.write_refusal(id);
     if (refusal == nullptr || !backend->in_use) continue;
-    causes.push_back({backend, fmt::format("answers writes with {}", refusal->code)});
-    refusers.insert(id);
+    causes.push_back({backend, refusal->text()});
+    if (refusal->hits_all_writes) refusers.insert(id);
+    if (code.empty()) code = refusal->code;
     first_ms = std::min(first_ms, refusal->first_ms);
     last_ms = std::max(last_ms, refusal->last_ms);
   }
@@ -387,13 +392,15 @@ void PoolAssessment::assess_write_errors() {
   }
   Finding& finding =
       add(IncidentKind::kWritesRefused, keys.empty() ? Severity::kDegraded : Severity::kDown,
-          keys.empty() ? "has copies that miss writes" : "refuses writes of " + keys, causes);
+          !keys.empty()      ? "refuses writes of " + keys
+          : refusers.empty() ? "has servers that refuse requests"
+                             : "has copies that miss writes",
+          causes);
   finding.last_sign_ms = last_ms;
   Incident& incident = finding.incident;
   incident.since_ms = first_ms;
   incident.hits_all_proxies = true;
-  incident.advice = advice_on_write_error(situation_.workers.write_refusal(*refusers.begin())->code,
-                                          pool_.protocol);
+  incident.advice = advice_on_write_error(code, pool_.protocol);
   incident.command.clear();
 }
 

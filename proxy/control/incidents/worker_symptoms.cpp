@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backends/link/error_replies.h"
 #include "consensus/base/format.h"
 #include "proxy/control/metrics/policy_counts.h"
 #include "proxy/control/phrases.h"
@@ -13,17 +14,28 @@ namespace quorate::control {
 
 namespace {
 
-constexpr link::ErrorCode kWriteErrorCodes[] = {
-    link::ErrorCode::kOom, link::ErrorCode::kReadonly, link::ErrorCode::kMisconf,
-    link::ErrorCode::kNoreplicas, link::ErrorCode::kLoading};
+/// Returns true if the code is a refusal in every kind of pool. Any other error reaches the client,
+/// unless a quorum pool outvotes the server.
+bool is_write_error(link::ErrorCode code) {
+  using enum link::ErrorCode;
+  return code == kOom || code == kReadonly || code == kMisconf || code == kNoreplicas ||
+         code == kLoading;
+}
 
 /// READONLY, NOREPLICAS and LOADING are part of a failover, and the proxy retries them for a while.
+/// A refused request of a quorum pool gets the same time.
 constexpr uint64_t kRetriedMs = 2000;
 /// Every takeover leaves slots without an owner for a moment.
 constexpr uint32_t kReportsWithoutOwner = 3;
 constexpr size_t kRefusalBytes = 300;
 
 }  // namespace
+
+std::string WriteRefusal::text() const {
+  const bool is_of_writes = is_write_error(link::code_of_text(code));
+  return fmt::format("answers {} with {}", is_of_writes ? "writes" : "the pool's requests",
+                     code == "other" ? "an error" : code);
+}
 
 std::string damage_text(const quorum::ServerDamage& damage) {
   return fmt::format("slot {}: {}", damage.slot, damage.what);
@@ -48,9 +60,10 @@ void WorkerSymptoms::on_reports(const std::vector<relay::WorkerReport>& reports,
     }
     for (const relay::WorkerReport::Backend& backend : report.backends) {
       Counts& sum = sums[backend.id];
-      for (size_t i = 0; i < kWriteErrors; ++i) {
-        sum.write_errors[i] +=
-            backend.counters.error_replies[static_cast<size_t>(kWriteErrorCodes[i])];
+      for (size_t i = 0; i < sum.refusals.size(); ++i) {
+        sum.refusals[i] += is_write_error(static_cast<link::ErrorCode>(i))
+                               ? backend.counters.error_replies[i]
+                               : backend.counters.refused_requests[i];
       }
       sum.failures += backend.counters.unavailable + backend.counters.connect_failures;
       sum.is_down = sum.is_down || backend.down;
@@ -106,16 +119,17 @@ void WorkerSymptoms::compare(Backend& backend, Counts counts, bool is_in_use, bo
     return;
   }
   if (elapsed_ms(backend.writes.last_ms, now_ms) > kKeptMs) backend.writes = {};
-  for (size_t i = 0; i < kWriteErrors; ++i) {
-    if (now.write_errors[i] <= before.write_errors[i]) continue;
-    const link::ErrorCode code = kWriteErrorCodes[i];
-    const bool may_pass = code == link::ErrorCode::kLoading ||
+  for (size_t i = 0; i < now.refusals.size(); ++i) {
+    if (now.refusals[i] <= before.refusals[i]) continue;
+    const auto code = static_cast<link::ErrorCode>(i);
+    const bool may_pass = !is_write_error(code) || code == link::ErrorCode::kLoading ||
                           (may_fail_over && (code == link::ErrorCode::kReadonly ||
                                              code == link::ErrorCode::kNoreplicas));
     backend.writes.last_ms = now_ms;
     if (backend.writes.first_ms == 0) backend.writes.first_ms = now_ms;
     if (may_pass && elapsed_ms(backend.writes.first_ms, now_ms) < kRetriedMs) continue;
-    backend.writes.code = link::kErrorCodeNames[static_cast<size_t>(code)];
+    backend.writes.code = link::kErrorCodeNames[i];
+    backend.writes.hits_all_writes = link::is_about_server(code);
     break;
   }
   if (!now.is_down) {

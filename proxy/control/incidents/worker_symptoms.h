@@ -1,6 +1,6 @@
 // WorkerSymptoms: the problems that only the workers see, because the health checks pass: refused
-// writes, refused connections, damaged data, values that cannot be decoded, slots without an owner,
-// and garbage that is not freed. Pure.
+// writes and requests, refused connections, damaged data, values that cannot be decoded, slots
+// without an owner, and garbage that is not freed. Pure.
 //
 // The workers report about once a second. A refusal shows only while clients send commands, so it
 // is kept for kKeptMs after the last one.
@@ -28,6 +28,11 @@ struct WriteRefusal {
   std::string_view code;  ///< such as "OOM"
   uint64_t first_ms = 0;
   uint64_t last_ms = 0;
+  /// False for a code that may concern only some commands of a quorum pool, such as NOPERM.
+  bool hits_all_writes = true;
+
+  /// Returns "answers writes with OOM" and the like.
+  std::string text() const;
 };
 
 class WorkerSymptoms {
@@ -53,11 +58,9 @@ class WorkerSymptoms {
   const CacheSymptoms* of_caches(cluster::PoolId pool) const;
 
  private:
-  static constexpr size_t kWriteErrors = 5;
-
   /// The sums of all workers.
   struct Counts {
-    std::array<uint64_t, kWriteErrors> write_errors{};
+    std::array<uint64_t, link::kErrorCodeNames.size()> refusals{};  ///< by link::ErrorCode
     uint64_t failures = 0;  ///< of commands that got no connection, and of connections
     bool is_down = false;   ///< true if some worker cannot connect
     std::string refusal;

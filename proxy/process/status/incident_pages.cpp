@@ -94,7 +94,7 @@ void IncidentPages::describe(cluster::BackendId backend, admin::BackendReply& re
       reason.empty() && damage != nullptr)
     reason = control::damage_text(*damage);
   if (const auto* refusal = workers.write_refusal(backend); reason.empty() && refusal != nullptr) {
-    reason = "answers writes with " + std::string(refusal->code);
+    reason = refusal->text();
     since_ms = refusal->first_ms;
   }
   const auto* streak = failures.streak_of(condition->pool_id);

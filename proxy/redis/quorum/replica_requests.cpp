@@ -92,6 +92,15 @@ void count_caught_error(link::Backend& backend, const acceptor::Answer& answer) 
   }
 }
 
+/// Counts an error of the server itself. NOSCRIPT ends with the next connection.
+void count_refusal(link::Backend& backend, const acceptor::Answer& answer) {
+  const bool is_refusal = answer.kind == acceptor::AnswerKind::kNack
+                              ? answer.nack != acceptor::Nack::kNoScript
+                              : answer.kind == acceptor::AnswerKind::kBroken;
+  if (is_refusal && !answer.reply.empty())
+    ++backend.counters.refused_requests[static_cast<size_t>(link::code_of_text(answer.reply))];
+}
+
 }  // namespace
 
 ReplicaRequests::ReplicaRequests(Core& relay, QuorumPools& pools, ScriptGate& gate,
@@ -470,6 +479,7 @@ void ReplicaRequests::on_generation_answered(link::Link* link, AcceptorRequest& 
 void ReplicaRequests::inspect(link::Link* link, const acceptor::Answer& answer) {
   if (link == nullptr || answer.kind == acceptor::AnswerKind::kOk) return;
   count_caught_error(relay_.backends.of(*link), answer);
+  count_refusal(relay_.backends.of(*link), answer);
   const std::pair connection(link->backend(), link->opening());
   if (must_be_renewed(answer, *relay_.backends.pool_of(*link).plan) &&
       (broken_.empty() || broken_.back() != connection)) {

@@ -1,5 +1,5 @@
 """A liar for byzantine pools: a relay in front of one real redis-server. `mode` names its lie, and a
-test may change it at any time.
+test may change it at any time. A mode such as "-BUSY" refuses each request with that error.
 
 The liar answers handshakes and health checks truly, so that the proxies go on asking it. Only the
 modes in EVERYWHERE also hit these.
@@ -121,6 +121,8 @@ class Liar(FakeRedis):
         """Returns None to tell the truth."""
         if mode == "errors":
             return random.choice([b"-OOM ", b"-BUSY ", b"-ERR ", b"-LOADING ", b"-WRONGTYPE "]) + MARK + b"\r\n"
+        if mode and mode.startswith("-"):
+            return mode.encode() + b" " + MARK + b"\r\n"
         if mode == "garbage":
             return random.choice([b":1\r\n", b"*0\r\n", b"_\r\n", resp3([MARK, MARK]), resp3([b"ERR", MARK])])
         if name == b"MGET":

@@ -5,8 +5,10 @@ import json
 import re
 
 import harness
+from byzantine.liar import Liar
 from drill.drills import Drill
 from harness import HOST, free_port, slow
+from harness.quorum import MAC_KEY
 from harness.resp import Error, Resp
 from harness.shard_faults import ask
 from status.incident_checks import QUICK, IncidentTest, wait_until
@@ -278,6 +280,33 @@ class InQuorumPool(IncidentTest):
         for server, severity in zip(servers, ("degraded", "down")):
             ask(server, "CONFIG", "SET", "maxmemory", "1")
             wait_until(lambda wanted=severity: severities() == [wanted], severity, 40)
+
+    @slow
+    def test_an_outvoted_server_that_passes_its_checks_but_refuses_requests_is_named(self):
+        liar = Liar(self.redis())
+        self.addCleanup(liar.close)
+        denying = self.redis()
+        self.other_pools = {
+            "q": {"consistency": "quorum", "backends": [one.address for one in (denying, self.redis(), self.redis())]}
+        }
+        backends = [liar.address, *(self.redis().address for _ in range(3))]
+        (member,) = self.found("a", {"consistency": "byzantine", "mac_key": MAC_KEY, "backends": backends})
+        self.wait_until_well(member.proxy)
+
+        def is_named(pool, server, code):
+            with Resp(member.proxy.address(pool)) as client:
+                self.assertEqual(client.ask("SET", "k", "v"), b"OK")
+            return any(
+                (one["id"], one["severity"]) == (f"writes_refused:{pool}", "degraded")
+                and f"{server.address}: answers the pool's requests with {code}" in json.dumps(one)
+                for one in member.proxy.status()["incidents"]["active"]
+            )
+
+        liar.mode = "-BUSY"
+        ask(denying, "ACL", "SETUSER", "default", "-evalsha")
+        wait_until(lambda: is_named("q", denying, "NOPERM") & is_named("p", liar, "BUSY"), "both servers to be named")
+        liar.mode = "-MASTERDOWN"
+        wait_until(lambda: is_named("p", liar, "MASTERDOWN"), "an error that the protocol does not know to be named")
 
     def test_a_server_with_data_says_why_it_may_not_join(self):
         (member,) = self.found(
