@@ -29,7 +29,7 @@ These differences remain:
 - A canary waits 2 s for a reply, and only then looks for another server. So with Sentinel and Redis Cluster, a pause for a
   stopped server is rounded up to a multiple of 2 s. A client with a shorter timeout would wait less.
 - A server that is cut off is still reached by clients. With Sentinel and Redis Cluster, all canaries reach it. With quorate, one
-  proxy is on the server's side of the cut, and so are the canaries that use this proxy.
+  proxy is on the server's side of the cut. Every third command goes to it; in a `quorum` pool, that command fails after 1 s.
 - The canaries ask a Sentinel for the primary again only after a failure. A client that subscribes to `+switch-master` would
   leave the old primary at the failover, and lose only the writes until then.
 - A drill lasts until its service has healed, so the numbers of acknowledged writes differ.

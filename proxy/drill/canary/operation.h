@@ -42,6 +42,7 @@ struct Operation {
   base::Instant began{};
   bool is_check = false;  ///< the key takes no more writes
   bool is_retry = false;  ///< an extra command after a failure, which finds the end of a pause
+  uint32_t failures = 0;  ///< the failed attempts in the key's present pause
 };
 
 /// The content of a key, as one reply shows it.

@@ -70,8 +70,11 @@ class CanaryClient {
                  base::Instant now) {
     ASSERT(key_.has_value());
     if (!next_) is_retrying_ = is_retry;
-    Operation operation{
-        .key = key_->key, .action = choose(random), .began = now, .is_retry = is_retrying_};
+    Operation operation{.key = key_->key,
+                        .action = choose(random),
+                        .began = now,
+                        .is_retry = is_retrying_,
+                        .failures = failures_};
     next_.reset();
     was_concurrent_ = in_flight_ != 0;
     if (operation.action == Action::kWrite) {
@@ -95,6 +98,7 @@ class CanaryClient {
     KeyTracker& tracker = key_->tracker;
     const bool is_write = operation.action == Action::kWrite;
     has_failed_ = reply.known != EventOutcome::kSucceeded;
+    if (has_failed_) failures_ = operation.failures + 1;  // two at a time count once
     if (is_write) owes_write_ = has_failed_;
     // A reply that comes so late says nothing about the key.
     const Reply taken =
@@ -107,6 +111,7 @@ class CanaryClient {
     if (!has_failed_ && !owes_write_ && waiting_since_ && is_idle()) {
       stats.on_pause(*waiting_since_, now);
       waiting_since_.reset();
+      failures_ = 0;
     }
     if (operation.key.shape == KeyType::kRegister && !is_write && !has_failed_ &&
         !was_concurrent_ && tracker.takes_writes()) {
@@ -127,6 +132,7 @@ class CanaryClient {
   std::optional<Action> next_;
   std::optional<base::Instant> waiting_since_;
   uint32_t in_flight_ = 0;
+  uint32_t failures_ = 0;  ///< since `waiting_since_`
   bool is_retrying_ = false;
   bool was_concurrent_ = false;  ///< the last commands ran at the same time
   bool has_failed_ = false;      ///< the last command did not succeed

@@ -1,5 +1,6 @@
 """The canaries of a drill find every planted fault, and raise no alarm when nothing is lost."""
 
+import collections
 import os
 import re
 
@@ -214,6 +215,29 @@ class OtherEndpoints(CanaryTest, RedisNodes):
         self.assert_no_alarm(self.close_drill(drill, code=0))
         self.assertGreater(calls(self.nodes[1], b"asking"), 0)
         self.assertEqual([one.ask("DBSIZE") for one in self.clients], [0, 0, 0])
+
+    def test_after_a_failure_a_canary_turns_to_a_proxy_that_serves(self):
+        server, served = self.redis(), collections.defaultdict(str)  # by key: + or - for each command
+
+        class Hop(PlantedRedis):
+            is_healed = False
+
+            def execute(self, words):
+                if self.is_healed or len(words) < 2 or b":" not in words[1]:
+                    return self.pass_on(words)
+                if words[0] != b"EXPIRE":
+                    served[words[1]] += "+" if self is hops[0] else "-"
+                return self.pass_on(words) if self is hops[0] else b"-CLUSTERDOWN no quorum\r\n"
+
+        hops = [Hop(server, None) for _ in range(4)]
+        for hop in hops:
+            self.addCleanup(hop.close)
+        drill = self.open_drill("--endpoint", "redis://" + ",".join(hop.address for hop in hops))
+        wait_until(lambda: "".join(list(served.values())).count("-") > 150, "commands to fail")
+        # A key's later commands may be checks, which end no pause. Two commands may be under way at a time.
+        self.assertEqual([one for one in list(served.values()) if "-----" in one[:20]], [])
+        Hop.is_healed = True
+        self.assert_no_alarm(self.close_drill(drill, code=0))
 
     def test_a_plain_url_may_name_a_sentinel(self):
         login = ["--requirepass", "p@ss", "--masterauth", "p@ss", "--repl-diskless-sync-delay", "0"]

@@ -114,7 +114,10 @@ class RunningCanaries final : public Canaries {
     const canary::WorkloadOptions& workload_options = workload_.options();
     const canary::Request request =
         canary::request_for(workload_options.protocol, operation, workload_options.life());
-    const canaries::Answer answer = route_->ask(operation.key.name, request.commands);
+    const canaries::Answer answer =
+        operation.failures != 0
+            ? route_->ask_again(operation.key.name, request.commands, operation.failures)
+            : route_->ask(operation.key.name, request.commands);
     if (!answer) return {canary::EventOutcome::kFailed, {}, "no connection"};
     const canaries::Replies& replies = answer.value();
     if (replies.all.size() <= request.main) return canary::no_reply(operation, replies.problem);

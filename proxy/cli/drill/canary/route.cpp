@@ -1,6 +1,8 @@
 #include "proxy/cli/drill/canary/route.h"
 
+#include <algorithm>
 #include <atomic>
+#include <mutex>
 #include <thread>
 #include <utility>
 
@@ -18,18 +20,19 @@ class AnyRoute final : public Route {
            std::vector<HandshakeStep> handshake, base::Duration timeout)
       : addresses_(std::move(addresses)),
         timeout_(timeout),
-        connections_(protocol, std::move(handshake), timeout) {}
+        connections_(protocol, std::move(handshake), timeout),
+        by_last_success_(addresses_) {}
 
   Answer ask(const std::string& /*key*/, const std::vector<std::string>& commands) override {
-    const base::Instant deadline = common::monotonic_now() + timeout_;
-    std::string why;
-    for (const config::Address& address : connections_.by_health(addresses_, turn_++)) {
-      Answer answer = connections_.ask(address, commands);
-      if (answer) return answer;
-      if (why.empty()) why = answer.error();
-      if (common::monotonic_now() >= deadline + timeout_) break;
-    }
-    return base::Failure{why};
+    return ask_from(addresses_, turn_++, commands);
+  }
+
+  Answer ask_again(const std::string& /*key*/, const std::vector<std::string>& commands,
+                   uint32_t failures) override {
+    std::unique_lock lock(mutex_);
+    const std::vector<config::Address> addresses = by_last_success_;
+    lock.unlock();
+    return ask_from(addresses, failures - 1, commands);
   }
 
   void maintain() override {
@@ -37,10 +40,38 @@ class AnyRoute final : public Route {
   }
 
  private:
+  Answer ask_from(const std::vector<config::Address>& addresses, size_t first,
+                  const std::vector<std::string>& commands) {
+    const base::Instant deadline = common::monotonic_now() + timeout_;
+    std::string why;
+    for (const config::Address& address : connections_.by_health(addresses, first)) {
+      Answer answer = connections_.ask(address, commands);
+      if (answer) {
+        note_replies(address, answer.value());
+        return answer;
+      }
+      if (why.empty()) why = answer.error();
+      if (common::monotonic_now() >= deadline + timeout_) break;
+    }
+    return base::Failure{why};
+  }
+
+  void note_replies(const config::Address& address, const Replies& replies) {
+    const auto is_error = [](const std::string& reply) {
+      return reply.starts_with('-') || reply.starts_with("SERVER_ERROR");
+    };
+    if (!replies.problem.empty() || std::ranges::any_of(replies.all, is_error)) return;
+    const std::lock_guard lock(mutex_);
+    const auto served = std::ranges::find(by_last_success_, address.text(), &config::Address::text);
+    std::rotate(by_last_success_.begin(), served, served + 1);
+  }
+
   const std::vector<config::Address> addresses_;
   const base::Duration timeout_;
   Connections connections_;
   std::atomic<size_t> turn_ = 0;
+  std::mutex mutex_;
+  std::vector<config::Address> by_last_success_;  // the latest first; guarded by `mutex_`
 };
 
 HandshakeStep greeting_of_pool(cluster::Protocol protocol, const std::string& secret) {

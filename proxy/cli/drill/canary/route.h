@@ -21,6 +21,11 @@ class Route {
 
   /// Returns the replies, or why the request could not be sent.
   virtual Answer ask(const std::string& key, const std::vector<std::string>& commands) = 0;
+  /// The same for a key whose requests have failed so many times, at least once.
+  virtual Answer ask_again(const std::string& key, const std::vector<std::string>& commands,
+                           uint32_t /*failures*/) {
+    return ask(key, commands);
+  }
   /// Does the work that no command should wait for. Called after each command.
   virtual void maintain() {}
   /// Finds the servers anew, so that the last checks do not ask a former primary.
@@ -33,7 +38,9 @@ class Route {
 /// A route that has reached its servers, or why that failed.
 using RouteResult = base::Result<std::unique_ptr<Route>, std::string>;
 
-/// Addresses of which each serves all keys. Requests go to them in turn.
+/// Addresses of which each serves all keys. Requests go to them in turn. After a failure, the turn
+/// begins with those that have last served a request: a proxy that is cut off takes connections,
+/// but fails each command only after its timeout.
 std::unique_ptr<Route> route_to_any(std::vector<config::Address> addresses,
                                     cluster::Protocol protocol,
                                     std::vector<HandshakeStep> handshake, base::Duration timeout);
