@@ -159,8 +159,9 @@ struct SlotCountsReply {
   uint64_t held = 0;
   uint64_t frozen = 0;
   uint64_t unserved = 0;
+  uint64_t copied = 0;  ///< an estimate: the keys that are copied amount to so many of `moving`
 
-  JSON_FIELDS(total, in_place, moving, waiting, held, frozen, unserved)
+  JSON_FIELDS(total, in_place, moving, waiting, held, frozen, unserved, omit_empty(copied))
 };
 
 /// The agreed state of a quorum pool, and this proxy's counters for the pool.

@@ -166,7 +166,7 @@ Process::Process(RunOptions options)
   mailbox_.open(&loop_);
   stats_.subscribe([this](const std::vector<relay::WorkerReport>& reports) {
     ticker_.on_reports(reports);
-    fleet_.on_second();
+    fleet_.on_second(reports);
     health_checker_.on_reports(reports);
     if (phase_ == control::Phase::kServing) incident_tracker_.on_reports(reports);
   });

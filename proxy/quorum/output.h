@@ -204,6 +204,7 @@ struct SweepProgress {
   uint32_t slots_in_sync = 0;  ///< owned slots whose replicas all have every key's newest state
   uint32_t slots_joint = 0;    ///< owned slots that are moving to new replicas
   uint32_t slots_moved = 0;    ///< moving slots that are fully copied and wait for the group
+  double slots_copied = 0;     ///< likewise, plus the estimated shares of the other moving slots
   bool is_under_way = false;
   CopyReport copies;
 };

@@ -4,10 +4,10 @@ import {Limit, bar, note} from './pieces.js';
 import {bytes, count, length} from './words.js';
 
 const limit = new Limit(8);
-const starts = new Map();  // pool -> {left, ms}: the most slots that were left to move, and when
+const starts = new Map();  // pool -> {left, copied, ms}: the most slots that were left to move, and when
 
 function slotMove(pool, heardMs) {
-  const {total, in_place: placed, moving, waiting, held, frozen} = pool.replication.slots;
+  const {total, in_place: placed, moving, waiting, held, frozen, copied = 0} = pool.replication.slots;
   const left = total - placed;
   if (left === 0) {
     starts.delete(pool.name);
@@ -15,23 +15,25 @@ function slotMove(pool, heardMs) {
   }
   const active = moving + waiting;
   if (active === 0 || !(starts.get(pool.name)?.left >= left)) {
-    starts.set(pool.name, {left, ms: heardMs});
+    starts.set(pool.name, {left, copied, ms: heardMs});
   }
   const start = starts.get(pool.name);
-  const rate = 1000 * (start.left - left) / (heardMs - start.ms);
+  const rate = 1000 * (start.left - left + copied - start.copied) / (heardMs - start.ms);
   const facts = [
     active > 0 && `${count(active)} to move`,
-    rate > 0 && `${count(rate)}/s, about ${length(1000 * active / rate)} left`,
+    copied > 0 && `about ${count(copied)} copied`,
+    rate > 0 && `${count(rate)}/s, about ${length(1000 * (active - copied) / rate)} left`,
     held > 0 && `${count(held)} wait for a backend`,
     frozen > 0 && `${count(frozen)} have lost their majority`];
   const filling = pool.backends.filter(({slots}) => slots && slots.held < slots.wanted);
   return [
-    {key: pool.name, title: h('b', pool.name), share: placed / total,
+    {key: pool.name, title: h('b', pool.name), share: (placed + copied) / total,
       amount: `${count(placed)} of ${count(total)} slots in place`,
       text: facts.filter(Boolean).join(' · ')},
     ...filling.map(({name, address, slots, refusal, copy_failure: failure}) => ({
       key: `${pool.name} ${name}`, title: ['to ', h('code', address)],
-      share: slots.held / slots.wanted, amount: `${count(slots.held)} of ${count(slots.wanted)} slots`,
+      share: (slots.held + (copied && slots.arriving * copied / moving)) / slots.wanted,
+      amount: `${count(slots.held)} of ${count(slots.wanted)} slots`,
       text: refusal ?? failure}))];
 }
 

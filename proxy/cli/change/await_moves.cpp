@@ -69,8 +69,15 @@ void MoveProgress::on_left(uint32_t left, uint32_t held, double seconds) {
   }
   if (left != held || left != left_) stalled_since_ = seconds;
   left_ = left;
+  copied_ = 0;
   held_ = held;
   now_ = seconds;
+}
+
+void MoveProgress::on_copied(uint64_t copied) {
+  copied_ = left_ > held_ ? std::min(copied, left_ - held_ - 1) : 0;
+  // The move may have begun before this command.
+  if (now_ == began_) done_before_ = copied_;
 }
 
 void MoveProgress::on_done(uint64_t done, uint64_t total, double seconds) {
@@ -88,18 +95,19 @@ bool MoveProgress::is_stalled() const {
 }
 
 double MoveProgress::share() const {
-  return max_ == 0 ? 1 : static_cast<double>(max_ - left_) / static_cast<double>(max_);
+  return max_ == 0 ? 1 : static_cast<double>(done()) / static_cast<double>(max_);
 }
 
 std::string MoveProgress::text(uint32_t width) const {
   const auto full = static_cast<uint32_t>(share() * width);
   std::string line = "[" + std::string(full, '#') + std::string(width - full, '.') + "]";
-  line += fmt::format(" {:3.0f} %  {} of {} {}", share() * 100, max_ - left_, max_, unit_);
+  line += fmt::format(" {:3.0f} %  {} of {} {}", share() * 100, done(), max_, unit_);
   const double passed = now_ - began_;
-  const double rate = passed > 0 ? static_cast<double>(max_ - left_ - done_before_) / passed : 0;
+  const double rate =
+      passed > 0 && done() > done_before_ ? static_cast<double>(done() - done_before_) / passed : 0;
   if (rate > 0) {
-    line +=
-        fmt::format(", {:.0f}/s, {:.0f} s left", rate, static_cast<double>(left_ - held_) / rate);
+    line += fmt::format(", {:.0f}/s, {:.0f} s left", rate,
+                        static_cast<double>(left_ - copied_ - held_) / rate);
   }
   if (held_ > 0) line += fmt::format(", {} wait for a backend", held_);
   return line;
@@ -124,6 +132,7 @@ int await_moves(const AwaitOptions& options, std::ostream& err) {
     progress.on_left(static_cast<uint32_t>(slots.total - slots.in_place),
                      static_cast<uint32_t>(slots.held),
                      std::chrono::duration<double>(waited).count());
+    progress.on_copied(slots.copied);
     JobStatus now{.progress = progress.text(kBarWidth), .message = new_refusals(*pool, printed)};
     if (!pool->save.empty()) now.progress += "; " + config::printable(pool->save);
     const std::string hint = hint_to_recover(*status, options.pool);

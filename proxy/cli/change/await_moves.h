@@ -29,6 +29,9 @@ class MoveProgress {
   /// Records a sample: `left` slots have yet to move, and `held` of them wait for a backend.
   /// `seconds` is a monotonic time.
   void on_left(uint32_t left, uint32_t held, double seconds);
+  /// Adds to the last sample that `copied` of the slots that are left count as done. The last one
+  /// never does.
+  void on_copied(uint64_t copied);
   /// Records a sample of work that may have begun before the first sample.
   void on_done(uint64_t done, uint64_t total, double seconds);
   bool is_done() const { return left_ == 0; }
@@ -40,9 +43,12 @@ class MoveProgress {
   std::string text(uint32_t width) const;
 
  private:
+  uint64_t done() const { return max_ - left_ + copied_; }
+
   const char* unit_;
   uint64_t max_ = 0;
   uint64_t left_ = 0;
+  uint64_t copied_ = 0;
   uint64_t done_before_ = 0;  ///< at the first sample
   uint32_t held_ = 0;
   double began_ = 0;

@@ -205,6 +205,16 @@ void write_replication(const admin::StatusReply& status, std::ostream& out) {
   table.write_section(out);
 }
 
+void write_copy_progress(const admin::StatusReply& status, std::ostream& err) {
+  for (const admin::PoolReply& pool : status.pools) {
+    if (!pool.replication) continue;
+    const admin::SlotCountsReply& slots = pool.replication->slots;
+    if (slots.copied == 0 || slots.moving == 0) continue;
+    err << "note: pool " << config::printable(pool.name) << ": about "
+        << 100 * slots.copied / slots.moving << " % of the keys of the moving slots are copied\n";
+  }
+}
+
 /// Returns kExitNoLeader and prints the reason if the proxy has no leader.
 int check_leader(const admin::ClusterReply& cluster, std::ostream& err) {
   if (cluster.is_alone() || cluster.has_leader) return kExitOk;
@@ -270,6 +280,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   for (const std::string& name : cluster.overloaded_observers)
     err << "note: observer " << config::printable(name) << " runs late; give it more CPU\n";
   write_server_differences(status, err);
+  write_copy_progress(status, err);
   write_replica_warnings(status, err);
   write_version_note(cluster.cluster_version, cluster.version_waits_for, err);
   write_differences(status, err);

@@ -77,6 +77,11 @@ struct StatsFormat {
     io(m.pool, m.lines, m.unknown);
   }
   static void fields(auto& io, base::Is<PoolDifferences> auto& m) { io(m.pools); }
+  static void fields(auto& io, base::Is<CopyProgress::Entry> auto& m) {
+    io(m.pool, m.owner, m.share);
+    io.require(m.share <= CopyProgress::kWhole);
+  }
+  static void fields(auto& io, base::Is<CopyProgress> auto& m) { io(m.entries); }
 };
 
 template <class Value>

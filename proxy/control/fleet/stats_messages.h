@@ -13,6 +13,7 @@
 
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/cluster/observers/observer_credential.h"
+#include "proxy/control/fleet/copy_progress.h"
 #include "proxy/control/fleet/fleet_stats.h"
 
 namespace quorate::control {
@@ -73,7 +74,7 @@ struct PoolDifferences {
 
 /// FleetStats goes from each member to all others each second, with the member and its observers.
 using StatsMessage = std::variant<StatsReport, ObserverCount, FleetStats, StatsQuestion,
-                                  StatsAnswer, WorkloadReport, PoolDifferences>;
+                                  StatsAnswer, WorkloadReport, PoolDifferences, CopyProgress>;
 
 std::string encode_stats(const StatsMessage& message);
 std::string encode_traffic(const Traffic& traffic);

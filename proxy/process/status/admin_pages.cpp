@@ -271,6 +271,7 @@ void AdminPages::gather_status(bool shows_client_data, Answer answer) {
         .recent = from_.stats.recent(),
         .fleet = from_.fleet.fleet(),
         .server_differences = from_.fleet.differences(),
+        .copy_progress = from_.fleet.copy_progress(),
         .workload = from_.workload.sum(),
         .rebalances = rebalances(),
         .refusals = {},

@@ -203,7 +203,8 @@ admin::ReplicationReply replication_reply(const StatusPage& page, const cluster:
                                           .waiting = rebalance.slots.waiting,
                                           .held = rebalance.slots.held,
                                           .frozen = rebalance.slots.frozen,
-                                          .unserved = rebalance.unserved}};
+                                          .unserved = rebalance.unserved,
+                                          .copied = page.copy_progress.copied_slots(pool)}};
   quorum::Counters sum;
   for (const auto& report : page.reports) {
     for (const auto& one : report.pools) {

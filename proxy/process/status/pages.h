@@ -48,6 +48,7 @@ struct StatusPage {
   const control::RecentStats& recent;
   const control::FleetStats& fleet;
   const control::PoolDifferences& server_differences;
+  control::CopyProgress copy_progress;
   const control::FleetWorkload& workload;
   std::map<cluster::PoolSerial, cluster::RebalanceStatus> rebalances;  ///< quorum pools only
   std::map<cluster::BackendSerial, std::string> refusals;  ///< reasons against admission

@@ -5,6 +5,7 @@
 
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/assert.h"
+#include "consensus/base/text.h"
 #include "consensus/cluster/canary_keys.h"
 #include "consensus/ring/hash.h"
 #include "proxy/quorum/limits.h"
@@ -24,6 +25,18 @@ namespace {
 bool may_be_written(std::string_view key) {
   return key.size() <= limits::kLargestByzantineKey &&
          (!key.starts_with(acceptor::kReservedPrefix) || cluster::is_canary_key(key));
+}
+
+/// SCAN visits the buckets of a hash table in the order of their reversed bits. So the cursor, read
+/// backwards as a binary fraction, is the share of the keys behind it, whatever the table's size.
+double share_behind(std::string_view cursor) {
+  double share = 0;
+  double weight = 0.5;
+  for (uint64_t bits = base::parse_integer<uint64_t>(cursor).value_or(0); bits != 0; bits >>= 1) {
+    if ((bits & 1) != 0) share += weight;
+    weight /= 2;
+  }
+  return share;
 }
 
 }  // namespace
@@ -96,6 +109,21 @@ void SweepScanner::record_results() {
   }
   scans_.clear();
   found_ = {};
+}
+
+double SweepScanner::share_found(uint16_t slot) const {
+  if (!sweep_state_.in_pass(slot)) return 0;
+  if (scans_.empty()) return sweep_state_[slot].was_swept ? 1 : 0;
+  // Each former replica has nearly all keys, and lists them in a random order of its own.
+  double missing = 1;
+  for (const cluster::ReplicaList::Place& place : context_.table().slot(slot).replica_set.all()) {
+    if (place.backend == cluster::kNobody) continue;
+    const auto scan = std::ranges::find(scans_, context_.table().backends()[place.backend].serial,
+                                        &Scan::backend);
+    if (scan == scans_.end()) continue;
+    missing *= scan->stage >= Stage::kListed ? 0 : 1 - share_behind(scan->cursor);
+  }
+  return 1 - missing;
 }
 
 void SweepScanner::on_scan_answer(const AcceptorRequest& request, const acceptor::Answer* answer) {

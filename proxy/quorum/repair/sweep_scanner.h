@@ -44,6 +44,9 @@ class SweepScanner : SweepScannerDependencies {
   bool advance(bool is_copying);
   /// Records in SweepState which replicas have listed all their keys.
   void record_results();
+  /// Returns the estimated share of the slot's keys that this pass has found, from 0 to 1. The
+  /// listing waits for the checks, so nearly all of these keys are copied.
+  double share_found(uint16_t slot) const;
 
   void on_scan_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
   void on_purge_answer(const AcceptorRequest& request, const acceptor::Answer* answer);

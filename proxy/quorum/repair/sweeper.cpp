@@ -52,6 +52,7 @@ SweepProgress Sweeper::progress() const {
     if (record.was_swept && (record.lacking | record.missed) == 0) ++progress.slots_in_sync;
     if (is_joint) ++progress.slots_joint;
     if (is_joint && record.has_moved) ++progress.slots_moved;
+    if (is_joint) progress.slots_copied += record.has_moved ? 1 : scanner_.share_found(slot);
   }
   return progress;
 }

@@ -4,7 +4,7 @@ their keys, clients notice nothing, and all replicas are equal afterwards."""
 import itertools
 
 import harness
-from harness import effort, slow, wait_until
+from harness import HOST, effort, free_port, slow, wait_until
 from harness.links import Links
 from harness.resp import Resp
 from quorum.moves import META, MovesTest
@@ -24,6 +24,25 @@ class Moves(MovesTest):
             self.go_on(record, 0.5)
         self.judge(record, members)
         self.wait_until_the_same(servers)
+
+    def test_each_proxy_shows_how_far_a_resync_is_before_any_slot_has_arrived(self):
+        members, servers = self.quorum(sweep_rate=200)
+        observer = self.join(
+            "o", members, {**members[0].pools["p"], "listen": f"{HOST}:{free_port()}"}, role="observer"
+        )
+        with Resp(members[0].proxy.address(), 30) as client:
+            for first in range(0, 12000, 500):
+                client.ask_all([("SET", key, "v") for key in range(first, first + 500)])
+        servers[0].kill()
+        self.come_back(servers[0], members)
+
+        def copied(member):
+            slots = self.replication(member)[0]["slots"]
+            return slots.get("copied", 0) / 4096 if slots["moving"] == 4096 else 0
+
+        for member, share in ((members[0], 0.05), (observer, 0.1)):
+            wait_until(lambda member=member, share=share: share < copied(member) < 0.9, "some progress", 60)
+        self.assertRegex(observer.cli("status").stderr, r"about \d+ % of the keys of the moving slots are copied")
 
     def test_large_values_reach_a_backend_that_returns_in_parts(self):
         members, servers = self.quorum()

@@ -56,7 +56,7 @@ void FleetMonitor::close() {
 
 // ---- Each second.
 
-void FleetMonitor::on_second() {
+void FleetMonitor::on_second(const std::vector<relay::WorkerReport>& reports) {
   if (membership_ == nullptr) return;
   const base::Instant now = common::monotonic_now();
   const std::vector<member::StatsPeer> peers = membership_->stats_peers();
@@ -69,17 +69,42 @@ void FleetMonitor::on_second() {
   is_comparison_due_ = !self.is_observer;
   given_answers_.clear();
   answered_bytes_ = 0;
+  const CopyProgress copied = own_copy_progress(reports);
+  copies_.add(copied, now);
+  copies_.expire(now);
 
   std::string encoded;
   for (const member::StatsPeer& peer : peers) {
     if (peer.role == PeerRole::kMember) {
       if (encoded.empty()) encoded = encode_for_members(part);
       membership_->send_stats(peer.link, encoded);
+      if (!copied.entries.empty()) membership_->send_stats(peer.link, encode_stats(copied));
     } else if (peer.role == PeerRole::kVoter) {
       if (auto report = reporter_.report(peer.link, self, own_.traffic, now))
         membership_->send_stats(peer.link, encode_stats(std::move(*report)));
     }
   }
+}
+
+CopyProgress FleetMonitor::own_copy_progress(
+    const std::vector<relay::WorkerReport>& reports) const {
+  CopyProgress progress;
+  for (const auto& pool : topology_.plan().pools) {
+    if (pool == nullptr || pool->replica_table == nullptr) continue;
+    uint32_t moving = 0;
+    double copied = 0;
+    for (const relay::WorkerReport& report : reports) {
+      for (const auto& one : report.pools) {
+        if (one.id != pool->id) continue;
+        moving += one.sweep.slots_joint;
+        copied += one.sweep.slots_copied;
+      }
+    }
+    if (moving == 0) continue;
+    progress.entries.push_back({pool->replica_table->pool(), membership_->session(),
+                                static_cast<uint32_t>(copied / moving * CopyProgress::kWhole)});
+  }
+  return progress;
 }
 
 void FleetMonitor::renew_differences() {
@@ -130,6 +155,8 @@ void FleetMonitor::on_message(const member::StatsPeer& from, std::string_view by
   if (const auto* report = std::get_if<WorkloadReport>(&*message))
     return workload_.on_report(from, *report);
   if (from.role == PeerRole::kObserver) return on_observer_message(from, std::move(*message));
+  if (const auto* copied = std::get_if<CopyProgress>(&*message))
+    return copies_.add(*copied, common::monotonic_now());
   if (from.role == PeerRole::kVoter) return on_voter_message(std::move(*message));
   if (auto* part = std::get_if<FleetStats>(&*message))
     table_.on_member(from.name, std::move(*part), common::monotonic_now());
@@ -159,6 +186,14 @@ void FleetMonitor::on_observer_message(const member::StatsPeer& from, StatsMessa
       const std::string differences = encode_stats(std::move(shown));
       answered_bytes_ += differences.size();
       membership_->send_stats(from.link, differences);
+      CopyProgress copied = copies_.all();
+      std::erase_if(copied.entries, [&](const CopyProgress::Entry& one) {
+        const auto pool = topology_.map().pools.find(one.pool);
+        return pool == topology_.map().pools.end() ||
+               (from.credential && !from.credential->has_pool(pool->second.spec.name));
+      });
+      if (!copied.entries.empty())
+        membership_->send_stats(from.link, encode_stats(std::move(copied)));
     }
     membership_->send_stats(from.link, answer);
   }

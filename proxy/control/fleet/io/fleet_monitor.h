@@ -41,7 +41,7 @@ class FleetMonitor final : public Component {
   /// Tells the voter that this proxy ends. REQUIRES: the membership is still open.
   void close() override;
   /// Called each second, when the StatsCollector has new numbers.
-  void on_second();
+  void on_second(const std::vector<relay::WorkerReport>& reports);
   void on_message(const member::StatsPeer& from, std::string_view bytes);
 
   /// Calls `done` when fleet() is recent: at once, or within VoterAnswers::kTimeout.
@@ -51,6 +51,8 @@ class FleetMonitor final : public Component {
   const FleetStats& fleet() const { return from_voter_ ? *from_voter_ : sum_; }
   /// Returns how the servers of each pool differ. An observer knows that after refresh().
   const PoolDifferences& differences() const { return differences_; }
+  /// Returns what all owners have copied. An observer knows that after refresh().
+  CopyProgress copy_progress() const { return copies_.all(); }
   /// An observer knows none.
   std::map<cluster::BackendId, ConnectionUse> connections() const { return servers_.connections(); }
   /// Returns the stats of this proxy alone.
@@ -73,6 +75,7 @@ class FleetMonitor final : public Component {
 
  private:
   void read_keys();
+  CopyProgress own_copy_progress(const std::vector<relay::WorkerReport>& reports) const;
   /// Renews `differences_`, at most once a second. An observer keeps those of its voter.
   void renew_differences();
   /// Renews `own_` and `sum_`, and returns the part of this proxy and its observers.
@@ -99,6 +102,7 @@ class FleetMonitor final : public Component {
   TrafficHistory history_;
   ServerPoller servers_;
   PoolDifferences differences_;
+  CopyProgressTable copies_;
   bool is_comparison_due_ = false;
   /// The encoded answers of this second, by question and by the asker's credential.
   std::map<std::pair<StatsQuestion, std::string>, std::string> given_answers_;

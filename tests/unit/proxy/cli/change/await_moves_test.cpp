@@ -27,4 +27,17 @@ TEST_CASE("how far the slots of a pool are, from the most that were left") {
   CHECK(progress.text(10) == "[##########] 100 %  1500 of 1500 slots, 188/s, 0 s left");
 }
 
+TEST_CASE("the copied keys of moving slots advance the bar, but never fill it") {
+  MoveProgress progress;
+  progress.on_left(1000, 0, 0);
+  progress.on_copied(100);
+  progress.on_left(1000, 0, 2);
+  progress.on_copied(400);
+  CHECK(progress.text(10) == "[####......]  40 %  400 of 1000 slots, 150/s, 4 s left");
+  progress.on_left(500, 0, 3);
+  progress.on_copied(500);
+  CHECK(progress.share() < 1);
+  CHECK_FALSE(progress.is_done());
+}
+
 }  // namespace quorate::cli
