@@ -173,6 +173,17 @@ struct ExcludeOwners {  ///< replaces Pool::excluded_owners, and spreads the slo
   PoolSerial pool{};
   std::vector<SessionId> sessions;
 };
+struct SetDistantVoters {  ///< replaces Pool::distant_voters. No slot moves until HandOverSlots
+  struct Voter {
+    MemberId member{};
+    uint32_t round_trip_ms = 0;  ///< only for the log; 0 if unknown
+  };
+  PoolSerial pool{};
+  std::vector<Voter> voters;
+};
+struct HandOverSlots {  ///< each slot of the session goes to its first candidate, in all pools
+  SessionId session{};
+};
 struct RaiseSlotConfiguration {
   PoolSerial pool{};
   uint16_t first = 0;
@@ -502,18 +513,17 @@ struct DrainFaultyBackend {  ///< like DrainBackend, but only if changes/faulty_
 };
 
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
-using ChangeVariant =
-    std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
-                 DefinePool, RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend,
-                 RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
-                 TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
-                 ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard, NoteLoss,
-                 NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
-                 NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState,
-                 UpdateMigration, CancelMigration, EndMigration, NoteOrphans, ReleasePool,
-                 SetPolicies, NotePolicies, AdvanceRollout, RaiseGcWatermarks, NoteEvidence,
-                 DrainFaultyBackend, NoteUnmarked, AcknowledgeLosses, RequestSave, NoteSave,
-                 NoteSuperseded, NoteOwnWrites, NotePersistence, ReadmitBackend, VoteForAddresses>;
+using ChangeVariant = std::variant<
+    FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession, DefinePool,
+    RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity,
+    AdmitBackend, SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease, Recover,
+    BeginMove, EndMove, DismissBackend, ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard,
+    NoteLoss, NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
+    NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState, UpdateMigration,
+    CancelMigration, EndMigration, NoteOrphans, ReleasePool, SetPolicies, NotePolicies,
+    AdvanceRollout, RaiseGcWatermarks, NoteEvidence, DrainFaultyBackend, NoteUnmarked,
+    AcknowledgeLosses, RequestSave, NoteSave, NoteSuperseded, NoteOwnWrites, NotePersistence,
+    ReadmitBackend, VoteForAddresses, SetDistantVoters, HandOverSlots>;
 
 /// One change of the map. Its special members are compiled once: those of so large a variant cost a
 /// tenth of a library's compile time.

@@ -197,6 +197,7 @@ struct Format {
     if (io.version() >= 3) io(m.gc_watermarks);
     if (io.version() >= 4) io(m.ring_changes);
     if (io.version() >= 4) io(m.predates_min_copies);
+    if (io.version() >= 4) io(m.distant_voters);
   }
   static void fields(auto& io, Is<BackendSpec> auto& m) {
     io(m.name, m.address, m.zone, m.weight, m.spare);
@@ -359,6 +360,11 @@ struct Format {
   static void fields(auto& io, Is<EndDrill> auto& m) { io(m.drill, m.ending); }
   static void fields(auto& io, Is<NoteBusyScripts> auto& m) { io(m.record); }
   static void fields(auto& io, Is<ExcludeOwners> auto& m) { io(m.pool, m.sessions); }
+  static void fields(auto& io, Is<SetDistantVoters::Voter> auto& m) {
+    io(m.member, m.round_trip_ms);
+  }
+  static void fields(auto& io, Is<SetDistantVoters> auto& m) { io(m.pool, m.voters); }
+  static void fields(auto& io, Is<HandOverSlots> auto& m) { io(m.session); }
   static void fields(auto& io, Is<AllowScript> auto& m) { io(m.pool, m.name); }
   static void fields(auto& io, Is<BeginMigration> auto& m) {
     io(m.pool, m.from, m.ring, m.added, m.max_pause_ms, m.orphans);

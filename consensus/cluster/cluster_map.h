@@ -264,6 +264,9 @@ struct Pool {
   /// True if the pool had `all` before cluster version 4. Its shards keep a min_copies of 1 until
   /// an operator sets another one.
   bool predates_min_copies = false;
+  /// The voters that are much farther from the servers than others, ascending. They get slots only
+  /// while no other voter may own them (group/distant_voters.h). Some may have been removed.
+  std::vector<MemberId> distant_voters{};
 
   bool is_released() const { return release != ReleaseStage::kManaged; }
   const Shard* find_shard(std::string_view name) const;

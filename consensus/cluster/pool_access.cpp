@@ -52,6 +52,15 @@ bool may_own_slots(const ClusterMap& map, const Session& session, const Pool& po
   return can_coordinate(map, session, pool) && !is_excluded(pool, session.id);
 }
 
+bool is_distant(const Pool& pool, MemberId member) {
+  return std::ranges::find(pool.distant_voters, member) != pool.distant_voters.end();
+}
+
+bool has_slots_to_hand_over(const ClusterMap& map, const Pool& pool, SessionId session) {
+  return std::ranges::count(pool.slots, session, &SlotRun::owner) != 0 &&
+         steps::after_handover(map, pool, session) != pool.slots;
+}
+
 std::optional<MemberId> better_leader(const ClusterMap& map, MemberId leader) {
   const auto pools_of = [&map](MemberId member) {
     return std::ranges::count_if(map.pools, [&](const auto& entry) {

@@ -30,6 +30,10 @@ bool is_excluded(const Pool& pool, SessionId session);
 bool can_coordinate(const ClusterMap& map, const Session& session, const Pool& pool);
 /// Returns true if the session may own slots of the pool.
 bool may_own_slots(const ClusterMap& map, const Session& session, const Pool& pool);
+/// Returns true if the member is in Pool::distant_voters.
+bool is_distant(const Pool& pool, MemberId member);
+/// Returns true if HandOverSlots would move a slot of the pool.
+bool has_slots_to_hand_over(const ClusterMap& map, const Pool& pool, SessionId session);
 
 /// Returns a running voter that may connect to more pools with copies than `leader`.
 std::optional<MemberId> better_leader(const ClusterMap& map, MemberId leader);

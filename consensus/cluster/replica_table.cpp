@@ -1,7 +1,7 @@
 #include "consensus/cluster/replica_table.h"
 
 #include <algorithm>
-#include <utility>
+#include <tuple>
 
 #include "consensus/base/assert.h"
 #include "consensus/cluster/pool_access.h"
@@ -64,7 +64,8 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
     table->sessions_.push_back({.id = id,
                                 .name = session.name,
                                 .address = session.address,
-                                .coordinator = may_own_slots(map, session, pool)});
+                                .coordinator = may_own_slots(map, session, pool),
+                                .is_distant = is_distant(pool, session.member)});
   }
   table->slots_.reserve(kSlots);
   for (const SlotRun& run : pool.slots) {
@@ -107,14 +108,15 @@ const ReplicaSession* ReplicaTable::find_session(SessionId id) const {
 }
 
 void ReplicaTable::candidates(uint16_t slot, std::vector<SessionId>& out) const {
-  std::vector<std::pair<uint64_t, SessionId>> scored;
+  std::vector<std::tuple<bool, uint64_t, SessionId>> scored;
   for (const ReplicaSession& session : sessions_) {
     if (session.coordinator)
-      scored.emplace_back(candidate_score(session.name, slot, hash_), session.id);
+      scored.emplace_back(!session.is_distant, candidate_score(session.name, slot, hash_),
+                          session.id);
   }
   std::ranges::sort(scored, std::greater<>());
   out.clear();
-  for (const auto& [score, session] : scored) out.push_back(session);
+  for (const auto& [is_near, score, session] : scored) out.push_back(session);
 }
 
 bool ReplicaTable::says_the_same_as(const ReplicaTable& other) const {

@@ -72,6 +72,7 @@ struct ReplicaSession {
   std::string name;
   std::string address;       ///< the proxy's peer address
   bool coordinator = false;  ///< may own slots
+  bool is_distant = false;   ///< see Pool::distant_voters
 
   bool operator==(const ReplicaSession&) const = default;
 };
@@ -118,7 +119,8 @@ class ReplicaTable {
   const ReplicaSession* find_session(SessionId id) const;
 
   /// Replaces `out` with the coordinators, in the order in which they take over `slot` (rendezvous
-  /// hashing of their names). Hashes every name, so use it only for failover.
+  /// hashing of their names, the distant ones last). Hashes every name, so use it only for
+  /// failover.
   void candidates(uint16_t slot, std::vector<SessionId>& out) const;
 
   /// Returns true if the tables differ at most in their index, so that workers need no update.

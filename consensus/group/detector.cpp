@@ -102,6 +102,7 @@ void Detector::finish(BackendSerial serial, Watch& watch, const ProbeResult& res
 }
 
 void Detector::count(Watch& watch, const ProbeResult& result, Instant now) {
+  if (result.round_trip_time) watch.round_trip_time.add(*result.round_trip_time);
   watch.is_silent = !result.answered;
   if (result.undecided) {
     watch.failures = 0;
@@ -194,6 +195,45 @@ void Detector::describe(LinkState& state) const {
     if (watch.is_unreached) state.unreached_backends.push_back(serial);
     if (watch.is_silent) state.silent_backends.push_back(serial);
   }
+}
+
+std::optional<Duration> Detector::round_trip_time(const cluster::Pool& pool) const {
+  std::vector<std::optional<Duration>> of_majority;  // by replica set
+  for (const cluster::SlotReplicas& replica_set : pool.replica_sets) {
+    std::vector<Duration> times;
+    for (const cluster::SlotReplicas::Place& place : replica_set.all()) {
+      const auto watch = watches_.find(place.backend);
+      if (watch == watches_.end() || watch->second.is_unreached) continue;
+      const std::optional<Duration> time = watch->second.round_trip_time.get();
+      if (!time) return std::nullopt;
+      times.push_back(*time);
+    }
+    std::ranges::sort(times);
+    const size_t last = replica_set.count / 2;
+    of_majority.push_back(last < times.size() ? std::optional(times[last]) : std::nullopt);
+  }
+  Duration sum{};
+  uint32_t slots = 0;
+  for (const cluster::SlotRun& run : pool.slots) {
+    const std::optional<Duration>& time = of_majority[run.replica_set];
+    if (!time) continue;
+    sum += *time * run.count;
+    slots += run.count;
+  }
+  if (slots == 0) return std::nullopt;
+  return sum / slots;
+}
+
+void Detector::WindowedMinimum::add(Duration sample) {
+  current_ = std::min(current_, sample);
+  if (++count_ < kSamples) return;
+  previous_ = std::exchange(current_, Duration::max());
+  count_ = 0;
+}
+
+std::optional<Duration> Detector::WindowedMinimum::get() const {
+  if (!previous_) return std::nullopt;
+  return std::min(*previous_, current_);
 }
 
 }  // namespace quorate::group

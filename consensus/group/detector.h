@@ -11,6 +11,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -52,8 +53,26 @@ class Detector {
   std::vector<ProbeSummary> summaries(Instant now) const;
   /// Sets the backends of `state`.
   void describe(LinkState& state) const;
+  /// Returns the time in which a majority of a slot's replicas answer, as the mean over the pool's
+  /// slots. Returns nullopt until enough probes are answered, or if no majority is reached.
+  std::optional<Duration> round_trip_time(const cluster::Pool& pool) const;
 
  private:
+  /// The minimum of the last kSamples to twice kSamples round-trip times. A busy host or server
+  /// delays most replies, but only distance delays all of them.
+  class WindowedMinimum {
+   public:
+    void add(Duration sample);
+    std::optional<Duration> get() const;
+
+   private:
+    static constexpr uint32_t kSamples = 16;
+
+    std::optional<Duration> previous_;
+    Duration current_ = Duration::max();
+    uint32_t count_ = 0;
+  };
+
   struct Watch {
     cluster::DetectionSpec spec;
     std::string address;
@@ -71,6 +90,7 @@ class Detector {
     Instant seen{};  ///< the end of the last probe
     std::string run_id;
     std::string failure;
+    WindowedMinimum round_trip_time;
   };
 
   using Queue = std::set<std::pair<Instant, BackendSerial>>;

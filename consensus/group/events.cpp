@@ -18,7 +18,7 @@ bool is_structural(const cluster::Change& change) {
                    cluster::DefinePool, cluster::RemovePool, cluster::ReleasePool,
                    cluster::AddBackend, cluster::RemoveShard, cluster::DismissBackend,
                    cluster::ThawSlots, cluster::Recover, cluster::RaiseVersion,
-                   cluster::ExcludeOwners>(change);
+                   cluster::ExcludeOwners, cluster::SetDistantVoters>(change);
 }
 
 }  // namespace

@@ -1,6 +1,6 @@
 // Link states: each member floods its own (link_states.h), and the leader hands its role to a voter
 // that reaches more (leader_placement.h). The leader also chooses the owners of slots
-// (owner_placement.h).
+// (owner_placement.h, distant_voters.h).
 #include "consensus/group/group.h"
 
 namespace quorate::group {
@@ -42,6 +42,7 @@ void Group::flood() {
     }
   }
   auto exclusion = owner_placement_.step(map_, *link_states_.table(), interval, now_);
+  if (map_.cluster_version >= 4 && now_ >= next_round_trip_times_) compare_round_trip_times();
   if (!leads_) return;
   if (exclusion && may_start_own() && own_.insert(Own::kOwners).second) {
     start(Own::kOwners, cluster::Change(std::move(*exclusion)));
@@ -52,6 +53,28 @@ void Group::flood() {
     note(EventKind::kLeaderTransfer, "the leadership goes to member " +
                                          name_of(map_, transfer->target) + ": " + transfer->reason);
   }
+}
+
+void Group::compare_round_trip_times() {
+  next_round_trip_times_ = now_ + DistantVoters::kInterval;
+  RoundTripTimes own;
+  for (const auto& [serial, pool] : map_.pools) {
+    if (const auto time = detector_.round_trip_time(pool)) own.pools.push_back({serial, *time});
+  }
+  if (!leads_) {
+    distant_voters_ = {};
+    if (leader_ && *leader_ != self_ && !own.pools.empty()) send(*leader_, std::move(own));
+    return;
+  }
+  distant_voters_.on_report(self_, own, now_);
+  auto change = distant_voters_.step(map_, now_);
+  if (change && may_start_own() && own_.insert(Own::kOwners).second) {
+    start(Own::kOwners, cluster::Change(std::move(*change)));
+  }
+}
+
+void Group::handle(MemberId from, const RoundTripTimes& message) {
+  if (leads_) distant_voters_.on_report(from, message, now_);
 }
 
 void Group::tell_stored_indexes(MemberId to) {

@@ -29,6 +29,7 @@
 #include "consensus/base/random.h"
 #include "consensus/group/connectivity.h"
 #include "consensus/group/detector.h"
+#include "consensus/group/distant_voters.h"
 #include "consensus/group/ejection_vote.h"
 #include "consensus/group/feed.h"
 #include "consensus/group/leader_placement.h"
@@ -243,6 +244,8 @@ class Group {
   bool floods() const;
   void flood();
   void handle(MemberId from, const Advertisements& message);
+  void compare_round_trip_times();
+  void handle(MemberId from, const RoundTripTimes& message);
   void tell_stored_indexes(MemberId to);
 
   // upgrading.cpp
@@ -325,6 +328,8 @@ class Group {
   LinkStates link_states_{self_, life_, options_};
   LeaderPlacement placement_;
   OwnerPlacement owner_placement_;
+  DistantVoters distant_voters_;
+  Instant next_round_trip_times_{};
   HealthSummary health_;
   Instant next_flood_{};
   bool has_heard_link_states_ = false;

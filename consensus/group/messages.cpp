@@ -131,6 +131,14 @@ struct Format {
     io(m.index);
   }
   static void fields(auto& io, Is<Advertisements> auto& m) { io(m.all, m.stored, m.padding); }
+  static void fields(auto& io, Is<RoundTripTimes::Entry> auto& m) {
+    io(m.pool, m.time);
+    io.require(m.time >= Duration(0) && m.time <= std::chrono::hours(24));
+  }
+  static void fields(auto& io, Is<RoundTripTimes> auto& m) {
+    io(m.pools);
+    io.require(m.pools.size() <= cluster::kMaxPools);
+  }
 
   // ---- From an observer to its voter.
 

@@ -110,8 +110,17 @@ struct Advertisements {
   std::string padding{};
 };
 
+/// From a voter to the leader, each second (distant_voters.h). Needs cluster version 4.
+struct RoundTripTimes {
+  struct Entry {
+    cluster::PoolSerial pool{};
+    Duration time{};  ///< see Detector::round_trip_time()
+  };
+  std::vector<Entry> pools;
+};
+
 using MemberMessage = std::variant<raft::Message, ReportRequest, HealthReport, Forward, ForwardEnd,
-                                   VersionReport, Advertisements>;
+                                   VersionReport, Advertisements, RoundTripTimes>;
 
 // ---- From an observer to its voter.
 

@@ -85,6 +85,8 @@ struct ProbeResult {
   bool undecided = false;  ///< not answered, but no failure yet: the backend may only be busy
   std::string run_id;      ///< identifies the server process that replied; may be empty
   std::string failure;     ///< the error text, for logs
+  /// Of the last reply, unless an earlier result has had it. That reply may have been too late.
+  std::optional<Duration> round_trip_time{};
 };
 
 // ---- Events for the log.

@@ -182,10 +182,12 @@ struct ReplicationReply {
   SlotCountsReply slots{};
   uint64_t owned_slots = 0;
   uint64_t unowned_slots = 0;
+  std::vector<std::string> distant_voters{};  ///< see cluster::Pool
   Sweep sweep{};
   common::JsonObject<uint64_t> counts{};  ///< by control::kQuorumCounters
 
-  JSON_FIELDS(consistency, replicas, warnings, slots, owned_slots, unowned_slots, sweep, counts)
+  JSON_FIELDS(consistency, replicas, warnings, slots, owned_slots, unowned_slots,
+              omit_empty(distant_voters), sweep, counts)
 };
 
 struct PrefixReply {

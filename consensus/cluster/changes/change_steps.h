@@ -60,6 +60,8 @@ DECLARE_STEPS(NotePersistence);
 DECLARE_STEPS(DismissBackend);
 DECLARE_STEPS(SetSlotOwner);
 DECLARE_STEPS(ExcludeOwners);
+DECLARE_STEPS(SetDistantVoters);
+DECLARE_STEPS(HandOverSlots);
 DECLARE_STEPS(RaiseSlotConfiguration);
 DECLARE_STEPS(TakeLease);
 DECLARE_STEPS(RenewLease);
@@ -142,6 +144,8 @@ void renew_sessions(ClusterMap& map, uint32_t least);
 /// Reassigns every slot to its first candidate. Called when a coordinator joins.
 void spread_owners(ClusterMap& map);
 void spread_owners(const ClusterMap& map, Pool& pool);
+/// Returns the pool's slots after those of `session` have gone to their first candidates.
+std::vector<SlotRun> after_handover(const ClusterMap& map, const Pool& pool, SessionId session);
 void raise_configurations(Pool& pool, uint16_t first, uint16_t count, uint32_t by);
 /// Refuses unless the pool has slots.
 Verdict check_has_slots(const Pool& pool);

@@ -89,6 +89,22 @@ class Describer {
     return slots(c.pool, 0, kSlots) + " go to all voters" +
            (names.empty() ? "" : " except those with broken links: " + names);
   }
+  std::string operator()(const SetDistantVoters& c) const {
+    std::string names;
+    for (const auto& [member, round_trip_ms] : c.voters) {
+      names += (names.empty() ? "" : ", ") + cluster::name_of(map_, member);
+      if (round_trip_ms != 0) names += " (" + plain(round_trip_ms) + " ms)";
+    }
+    if (names.empty()) return "no voter is far from the servers of " + name_of(c.pool);
+    return "voters far from the servers of " + name_of(c.pool) +
+           " leave its slots to nearer ones: " + names;
+  }
+  std::string operator()(const HandOverSlots& c) const {
+    const auto owner = map_.sessions.find(c.session);
+    return (owner == map_.sessions.end() ? "session " + plain(number(c.session))
+                                         : owner->second.name) +
+           " hands slots over";
+  }
   std::string operator()(const RaiseSlotConfiguration& c) const {
     return "raise the configuration number of " + slots(c.pool, c.first, c.count);
   }

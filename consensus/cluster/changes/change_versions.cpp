@@ -30,9 +30,10 @@ ClusterVersion version_needed(const Kind&) {
   return 3;
 }
 
-template <OneOf<AcknowledgeLosses, NoteOwnWrites, ReadmitBackend, NotePersistence, NoteUnmarked,
-                NoteSuperseded, RequestSave, NoteSave, VoteForAddresses>
-              Kind>
+template <
+    OneOf<AcknowledgeLosses, NoteOwnWrites, ReadmitBackend, NotePersistence, NoteUnmarked,
+          NoteSuperseded, RequestSave, NoteSave, VoteForAddresses, SetDistantVoters, HandOverSlots>
+        Kind>
 ClusterVersion version_needed(const Kind&) {
   return 4;
 }

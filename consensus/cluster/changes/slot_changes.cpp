@@ -68,11 +68,14 @@ SessionId first_candidate(const std::vector<const Session*>& coordinators, uint1
   return best;
 }
 
+/// Leaves out the distant voters, unless there are no others.
 std::vector<const Session*> coordinators_of(const ClusterMap& map, const Pool& pool) {
   std::vector<const Session*> coordinators;
   for (const auto& [id, session] : map.sessions) {
     if (may_own_slots(map, session, pool)) coordinators.push_back(&session);
   }
+  const auto is_far = [&](const Session* session) { return is_distant(pool, session->member); };
+  if (!std::ranges::all_of(coordinators, is_far)) std::erase_if(coordinators, is_far);
   return coordinators;
 }
 
@@ -99,6 +102,16 @@ void assign_missing_owners(const ClusterMap& map, Pool& pool) {
 void spread_owners(const ClusterMap& map, Pool& pool) {
   for (SlotRun& run : pool.slots) run.owner = {};
   assign_missing_owners(map, pool);
+}
+
+std::vector<SlotRun> after_handover(const ClusterMap& map, const Pool& pool, SessionId session) {
+  const std::vector<const Session*> coordinators = coordinators_of(map, pool);
+  std::vector<SlotRun> slots = pool.slots;
+  edit(slots, 0, kSlots, [&](SlotRun& slot) {
+    if (slot.owner == session)
+      slot.owner = first_candidate(coordinators, slot.first, pool.spec.placement.hash);
+  });
+  return slots;
 }
 
 void spread_owners(ClusterMap& map) {
@@ -167,6 +180,32 @@ Applied carry_out(ClusterMap& map, const ExcludeOwners& change) {
   pool.excluded_owners = change.sessions;
   spread_owners(map, pool);
   return {number(change.pool), pool.epoch};
+}
+
+Verdict check(const ClusterMap& map, const SetDistantVoters& change) {
+  if (Verdict refusal = check_has_slots(map.pools.at(change.pool))) return refusal;
+  for (const SetDistantVoters::Voter& voter : change.voters) {
+    if (!map.members.contains(voter.member)) return no_such("member");
+  }
+  if (std::ranges::adjacent_find(change.voters, std::greater_equal<>(),
+                                 &SetDistantVoters::Voter::member) != change.voters.end()) {
+    return refuse(RefusalKind::kInvalid, "the voters are not in order");
+  }
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const SetDistantVoters& change) {
+  Pool& pool = map.pools.at(change.pool);
+  pool.distant_voters.clear();
+  for (const auto& voter : change.voters) pool.distant_voters.push_back(voter.member);
+  return {number(change.pool), pool.epoch};
+}
+
+Verdict check(const ClusterMap&, const HandOverSlots&) { return std::nullopt; }
+
+Applied carry_out(ClusterMap& map, const HandOverSlots& change) {
+  for (auto& [serial, pool] : map.pools) pool.slots = after_handover(map, pool, change.session);
+  return {number(change.session), 0};
 }
 
 Verdict check(const ClusterMap& map, const RaiseSlotConfiguration& change) {

@@ -128,6 +128,16 @@ void write_server_differences(const admin::StatusReply& status, std::ostream& er
   }
 }
 
+void write_distant_voters(const admin::StatusReply& status, std::ostream& err) {
+  for (const admin::PoolReply& pool : status.pools) {
+    if (!pool.replication) continue;
+    for (const std::string& name : pool.replication->distant_voters) {
+      err << "note: pool " << config::printable(pool.name) << ": voter " << config::printable(name)
+          << " is far from the servers, so it owns slots only while no nearer voter can\n";
+    }
+  }
+}
+
 /// Warns of problems with the copies of keys in quorum pools.
 void write_replica_warnings(const admin::StatusReply& status, std::ostream& err) {
   for (const admin::PoolReply& pool : status.pools) {
@@ -279,6 +289,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   for (const admin::PoolReply& pool : status.pools) write_warnings(pool.notes, err);
   for (const std::string& name : cluster.overloaded_observers)
     err << "note: observer " << config::printable(name) << " runs late; give it more CPU\n";
+  write_distant_voters(status, err);
   write_server_differences(status, err);
   write_copy_progress(status, err);
   write_replica_warnings(status, err);

@@ -205,6 +205,10 @@ admin::ReplicationReply replication_reply(const StatusPage& page, const cluster:
                                           .frozen = rebalance.slots.frozen,
                                           .unserved = rebalance.unserved,
                                           .copied = page.copy_progress.copied_slots(pool)}};
+  for (const cluster::MemberId member : pool.distant_voters) {
+    if (page.map.members.contains(member))
+      reply.distant_voters.push_back(name_of(page.map, member));
+  }
   quorum::Counters sum;
   for (const auto& report : page.reports) {
     for (const auto& one : report.pools) {

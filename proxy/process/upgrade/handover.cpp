@@ -13,7 +13,8 @@ namespace quorate::process {
 namespace {
 
 constexpr std::chrono::milliseconds kHandoverStep{1};
-/// The step while this process only waits to try its log again, which may take days.
+/// The step while this process only waits to rebalance, or to try its log again, which may take
+/// days.
 constexpr std::chrono::milliseconds kWaitingStep{100};
 /// A forward may wait for a lock or for a slow server. No command waits for this time.
 constexpr base::Duration kLastForwardsTime = std::chrono::seconds(10);
@@ -48,8 +49,13 @@ cluster::SessionId Handover::session() const {
 
 void Handover::on_map() {
   if (member_ == nullptr || timer_.is_closed()) return;
-  member_->graceful_start.on_map(common::monotonic_now());
-  if (is_busy()) wake();
+  follow_session(common::monotonic_now());
+  if (is_busy() || member_->graceful_rebalance.is_wanted()) wake();
+}
+
+void Handover::follow_session(base::Instant now) {
+  member_->graceful_rebalance.on_map();
+  member_->graceful_start.on_map(now);
 }
 
 control::Forwarding::Calls Handover::calls() {
@@ -127,7 +133,7 @@ bool Handover::is_busy() const {
                              ? !has_given_up_
                              : stage_ == Stage::kSubscribed && (!wants_log_ || retry_at_);
   return !is_steady || member_->parts.calls.has_questions() ||
-         member_->graceful_start.is_under_way();
+         member_->graceful_start.is_under_way() || member_->graceful_rebalance.is_under_way();
 }
 
 // Each callback may close() this object.
@@ -139,6 +145,7 @@ void Handover::step() {
   if (member_ != nullptr && !timer_.is_closed()) {
     member_->graceful_start.step(now);
     member_->graceful_stop.step(now);
+    step_rebalance(now);
     member_->parts.calls.step(now);
     step_log(now);
   }
@@ -150,9 +157,18 @@ void Handover::step() {
   if (is_busy()) return wake();
   timer_.stop();
   is_stepping_ = false;
-  if (stage_ == Stage::kSubscribed && wants_log_ && retry_at_) {
+  if ((stage_ == Stage::kSubscribed && wants_log_ && retry_at_) ||
+      (member_ != nullptr && member_->graceful_rebalance.is_wanted())) {
     timer_.start(kWaitingStep, [this] { step(); });
   }
+}
+
+void Handover::step_rebalance(base::Instant now) {
+  const bool stays = (stage_ == Stage::kVoting || stage_ == Stage::kLastForwards) &&
+                     !has_given_up_ && !has_begun_stop_ && !on_left_;
+  if (stays && !member_->graceful_start.is_under_way())
+    member_->graceful_rebalance.begin_if_due(now);
+  member_->graceful_rebalance.step(now);
 }
 
 void Handover::step_log(base::Instant now) {
@@ -169,6 +185,7 @@ void Handover::step_log(base::Instant now) {
   switch (stage_) {
     case Stage::kVoting: return;
     case Stage::kFindingVoter:
+      if (member_->graceful_rebalance.is_under_way()) return;
       if ((!local_member.is_subscribed() || member_->graceful_start.is_under_way()) &&
           now < deadline_)
         return;
@@ -184,7 +201,7 @@ void Handover::step_log(base::Instant now) {
       local_member.close_log();
       common::log_info("log closed: this process goes on as an observer");
       stage_ = Stage::kSubscribed;
-      member_->graceful_start.on_map(now);
+      follow_session(now);
       return member_->parts.publish_plan();
     case Stage::kSubscribed:
       if (wants_log_ && now >= retry_at_.value_or(now)) open_log(now);
@@ -216,7 +233,7 @@ void Handover::demote(base::Instant now) {
   demoted_at_ = now;
   retry_at_ = now + disk_pause_;
   stage_ = Stage::kSubscribed;
-  member_->graceful_start.on_map(now);
+  follow_session(now);
   member_->parts.publish_plan();
 }
 
@@ -258,7 +275,9 @@ void Handover::end_log_takeover(const std::optional<std::string>& problem) {
 }
 
 void Handover::step_leaving(base::Instant now) {
-  if (is_giving_up() || member_->graceful_start.is_under_way()) return;
+  if (is_giving_up() || member_->graceful_start.is_under_way() ||
+      member_->graceful_rebalance.is_under_way())
+    return;
   if (!std::exchange(has_begun_stop_, true) && has_log()) member_->graceful_stop.begin(false, now);
   member_->graceful_stop.step(now);
   if (!member_->graceful_stop.is_under_way()) std::exchange(on_left_, nullptr)();

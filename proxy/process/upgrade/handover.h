@@ -1,6 +1,7 @@
 // Handover: the planned changes of a member's process, in an order that no client notices.
 //
 //   start     GracefulStart
+//   distance  GracefulRebalance
 //   SIGTERM   leave(): GracefulStop; the process then closes its clients
 //   upgrade   new process                       old process
 //             subscribes: when_subscribed() ──► give_up(): subscribes, GracefulStop, closes the log
@@ -27,6 +28,7 @@
 #include "proxy/control/quorum/io/forwarding.h"
 #include "proxy/member/local_member.h"
 #include "proxy/member/membership.h"
+#include "proxy/process/upgrade/graceful_rebalance.h"
 #include "proxy/process/upgrade/graceful_start.h"
 #include "proxy/process/upgrade/graceful_stop.h"
 #include "proxy/process/upgrade/handover_parts.h"
@@ -92,6 +94,7 @@ class Handover {
     HandoverParts parts;
     GracefulStart graceful_start{parts};
     GracefulStop graceful_stop{parts};
+    GracefulRebalance graceful_rebalance{parts};
   };
 
   void wake();
@@ -101,6 +104,9 @@ class Handover {
     return stage_ >= Stage::kFindingVoter && stage_ <= Stage::kLastReplies;
   }
   void step_log(base::Instant now);
+  /// Tells the parts of a new map, or that the session has ended with the log.
+  void follow_session(base::Instant now);
+  void step_rebalance(base::Instant now);
   void demote(base::Instant now);
   void open_log(base::Instant now);
   void end_log_takeover(const std::optional<std::string>& problem);

@@ -318,7 +318,8 @@ void HealthChecker::on_probe(const ProbeResult& result) {
                            .answered = result.answered || refused_only,
                            .undecided = result.undecided && !refused_only,
                            .run_id = run_id_for_map(result),
-                           .failure = result.failure.text});
+                           .failure = result.failure.text,
+                           .round_trip_time = result.round_trip_time});
   }
   if (is_silent_only_here(result)) prober_.give_up(result.backend);
   if (result.undecided) {

@@ -67,6 +67,7 @@ struct Prober::Probe {
   Outage outage;
   bool has_missed = false;             // a round or connection failed since the last reply
   base::Instant asked = base::kNever;  // send time of the unanswered request
+  std::optional<base::Duration> round_trip_time;  // of the last PING, until a result has it
   enum class TcpCheck : uint8_t { kNotTried, kTried, kAccepted } tcp_check = TcpCheck::kNotTried;
   std::optional<relay::BackendNews> death;  // of a connection; told when the server answers again
   bool is_accepting = false;  // a TCP check has succeeded while a TLS connection was being made
@@ -418,6 +419,7 @@ void Prober::judge(Probe& probe, std::string_view reply) {
     if (!pong.is_error("BUSY ")) return refuse(probe, {.text = std::move(error)});
     return ask_if_killable(probe, std::move(error));
   }
+  if (redis) probe.round_trip_time = common::monotonic_now() - probe.asked;
   if (redis && probe.run_id.empty()) request_run_id(probe);
   succeed(probe);
 }
@@ -538,7 +540,8 @@ void Prober::end_round(Probe& probe, std::optional<base::Error> failure) {
               .failure = std::move(failure).value_or(base::Error()),
               .server_version = probe.server_version,
               .run_id = answered ? probe.run_id : std::string(),
-              .outage = probe.outage.length(now)});
+              .outage = probe.outage.length(now),
+              .round_trip_time = std::exchange(probe.round_trip_time, std::nullopt)});
 }
 
 }  // namespace quorate::control

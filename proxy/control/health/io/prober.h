@@ -40,6 +40,7 @@ struct ProbeResult {
   std::string run_id;          ///< empty if unknown, and for memcached
   base::Duration outage{};     ///< time since probes began to go unanswered
   bool is_of_voters = false;   ///< not a probe of this observer, but what the voters tell
+  std::optional<base::Duration> round_trip_time{};  ///< see group::ProbeResult; only of Redis
 
   CheckResult::End end() const {
     using enum CheckResult::End;

@@ -141,7 +141,9 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       NoteOwnWrites{SessionId{1}, 2, {{PoolSerial{3}, 4, true}}},
       NotePersistence{{{BackendSerial{1}, "r", Persistence::kAlways}}},
       ReadmitBackend{BackendSerial{1}, "r", {2, 3}},
-      VoteForAddresses{SessionId{1}, {{"db:1", "10.0.0.1", "10.0.0.2"}}}};
+      VoteForAddresses{SessionId{1}, {{"db:1", "10.0.0.1", "10.0.0.2"}}},
+      SetDistantVoters{PoolSerial{1}, {{MemberId{2}, 70}}},
+      HandOverSlots{SessionId{1}}};
   CHECK(changes.size() == std::variant_size_v<ChangeVariant>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {
