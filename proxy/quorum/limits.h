@@ -68,9 +68,9 @@ inline constexpr uint32_t kAttemptsBeforeTermBump = 2;
 
 /// A commit group ends with the member that makes its replies longer than this.
 inline constexpr uint32_t kGroupReplyBytes = 64u << 10;
-/// After a forwarded group of at least so many commands, which took twice this delay, the next group
-/// waits at most this long for as many new ones. Clients that wait for their replies would otherwise
-/// form two groups that take turns, and each command would wait for a whole forward.
+/// After a forwarded group of at least so many commands, which took twice this delay, the next
+/// group waits at most this long for as many new ones. Clients that wait for their replies would
+/// otherwise form two groups that take turns, and each command would wait for a whole forward.
 inline constexpr base::Duration kCommitDelay = std::chrono::milliseconds(1);
 inline constexpr uint32_t kCommitSiblings = 4;
 /// A new owner remembers the last write of so many keys, for writes in doubt. Each has a key and a

@@ -327,8 +327,9 @@ void Operations::enqueue(Operation& operation, Key& key) {
   }
   key.last = &operation;
   if (key.unstarted == nullptr) key.unstarted = &operation;
-  if (auto* delay = std::get_if<CommitDelay>(&key.first->stage); delay != nullptr && --delay->awaited == 0)
- finish(*key.first);
+  if (auto* delay = std::get_if<CommitDelay>(&key.first->stage);
+      delay != nullptr && --delay->awaited == 0)
+    finish(*key.first);
   wake(key);
 }
 

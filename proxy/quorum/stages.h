@@ -108,7 +108,7 @@ struct Ready {
 };
 
 using OperationStage =
-    std::variant<Unused, Queued, Reading, Inconclusive, Grouped, Routing, Forwarded, CommitDelay, WaitingForSlot,
-                 OwnerReading, Proposing, Repairing, Blocked, Transacting, Ready>;
+    std::variant<Unused, Queued, Reading, Inconclusive, Grouped, Routing, Forwarded, CommitDelay,
+                 WaitingForSlot, OwnerReading, Proposing, Repairing, Blocked, Transacting, Ready>;
 
 }  // namespace quorate::quorum
