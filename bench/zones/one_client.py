@@ -39,7 +39,7 @@ def times_ms(proxy, pipeline, count):
 
 
 def round_trips(proxy, pipeline, count):
-    return statistics.median(times_ms(proxy, pipeline, count)) / LONG_MS
+    return int(statistics.median(times_ms(proxy, pipeline, count)) / LONG_MS)
 
 
 def pipelines(program, count):
