@@ -4,13 +4,15 @@
 //
 // REQUEST is RESP, and has REPLIES replies, none of them an array. The clients are spread over the
 // addresses. With RATE 0, each client waits for its replies (a closed loop). Otherwise the clients
-// together send RATE requests a second, and a latency counts from the planned time (an open loop).
+// together send RATE requests a second at random times (a Poisson process), and a latency counts
+// from the planned time (an open loop).
 //
 // The output is JSON: the successes a second during SECONDS, their latencies in milliseconds, and
 // the number of requests for each outcome: "ok", an error's code, "closed" or "unanswered".
 #include <algorithm>
 #include <deque>
 #include <map>
+#include <random>
 #include <string>
 #include <vector>
 
@@ -60,11 +62,13 @@ class Load {
     for (Client& client : clients_) {
       if (rate_ == 0) ask(client, began_);
     }
-    for (size_t sent = 0; Clock::now() < after(seconds_);) {
-      const auto planned = [&] { return after(rate_ == 0 ? seconds_ : double(sent) / rate_); };
-      poller_.wait_until(planned(), on_input);
-      for (const auto now = Clock::now(); rate_ != 0 && planned() <= now; ++sent) {
-        ask(clients_[sent % clients_.size()], planned());
+    std::mt19937_64 random(request_.size());
+    double planned = rate_ == 0 ? seconds_ : 0;
+    while (Clock::now() < after(seconds_)) {
+      poller_.wait_until(after(planned), on_input);
+      for (const auto now = Clock::now(); rate_ != 0 && after(planned) <= now;) {
+        ask(clients_[random() % clients_.size()], after(planned));
+        planned += std::exponential_distribution(rate_)(random);
       }
     }
     in_time_ = latencies_.size();

@@ -35,9 +35,9 @@ SECTIONS = {
         "Target: with 8 workers in each proxy, the servers take at most 1.5 times as much as with one.",
     ),
     "control_thread": (
-        "Forwards saturate one voter's control thread",
+        "Forwards through a slow control thread",
         "60 clients send pipelines of SET to six sidecars, without a delay. The thread shares a core with a busy "
-        "loop, and gets about 3.5 % of it. A reply of the admin port takes more than one turn of the thread's "
+        "loop, and gets at most a tenth of it. A reply of the admin port takes more than one turn of the thread's "
         "loop, and a heartbeat is late by at most one. The election timeout is 200 ms. Target: no election.",
     ),
 }

@@ -47,14 +47,20 @@ void Coordinator::adopt(std::shared_ptr<const cluster::ReplicaTable> table, clus
   finish_event();
 }
 
-void Coordinator::submit(OperationId id, const redis::QuorumCommand& command, Now now) {
+bool Coordinator::submit(OperationId id, const redis::QuorumCommand& command, Now now,
+                         bool may_pass) {
   begin_event(now);
   ASSERT(context_.has_table() && has_room() && !command.empty());
-  if (!context_.faults().serves(command)) [[unlikely]]
-    return output_.ended.push_back({id, End::kFailed, kNotServed});
-  Operation& operation = operations_.add(Origin::kClient, static_cast<uint64_t>(id), command);
+  if (!context_.faults().serves(command)) [[unlikely]] {
+    output_.ended.push_back({id, End::kFailed, kNotServed});
+    return false;
+  }
+  Operation& operation =
+      operations_.add(Origin::kClient, static_cast<uint64_t>(id), command, may_pass);
   timers_.arm_deadline(Timer::kClientDeadline, operation, context_.options().request_timeout);
+  const bool passes = operation.direct.passes_writes;
   finish_event();
+  return passes;
 }
 
 void Coordinator::on_forward(ForwardedCommandId id, const redis::QuorumCommand& command,

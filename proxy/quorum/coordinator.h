@@ -86,9 +86,13 @@ class Coordinator final : private Operations::Listener,
 
   /// Returns false if the caller must wait before it submits another command.
   bool has_room() const { return operations_.count(Origin::kClient) < limits::kOperations; }
-  /// Starts a client's command, which ends exactly once, in Output::ended. REQUIRES: has_room(), a
-  /// table, and a command that is not empty. A command of several keys keeps no order with others.
-  void submit(OperationId id, const redis::QuorumCommand& command, Now now);
+  /// Starts a client's command, which ends exactly once, in Output::ended. A command of several
+  /// keys keeps no order with others. REQUIRES: has_room(), a table, and a command that is not
+  /// empty.
+  ///
+  /// Returns true if the command is a read that passes the writes of its key. Its client must then
+  /// submit nothing until it has ended. `may_pass`: the client has no other command under way.
+  bool submit(OperationId id, const redis::QuorumCommand& command, Now now, bool may_pass = false);
   /// Starts a command that was forwarded to this worker as the slot's owner. The command ends
   /// exactly once, in Output::forwarded_commands_ended. `seen`, `identity` and `timeout` are those
   /// of the sender's Output::Forwarded.

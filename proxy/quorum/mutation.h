@@ -43,6 +43,7 @@ enum class Mutation : uint8_t {
   kReaderIgnoresConfiguration,  // M23
   kReadOvertakesWrite,
   kReadsOutOfOrder,
+  kOwnerReadPassesWrites,
   // Forwards.
   kLostForwardIsFailed,
   kForwardAgain,

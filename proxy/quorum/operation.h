@@ -55,6 +55,7 @@ struct Operation {
     uint8_t attempts = 0;
     bool must_restart = false;   ///< an earlier operation on the key may have seen a newer state
     bool was_restarted = false;  ///< the read has started again at the front of its queue
+    bool passes_writes = false;  ///< the read has begun in a private queue (Coordinator::submit())
   };
   /// Findings about torn copies of the key (reconciler.h).
   struct Damage {

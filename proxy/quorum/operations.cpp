@@ -59,12 +59,17 @@ Operation& Operations::make(Origin origin, uint64_t id, const redis::QuorumComma
   return operation;
 }
 
-Operation& Operations::add(Origin origin, uint64_t id, const redis::QuorumCommand& command) {
+Operation& Operations::add(Origin origin, uint64_t id, const redis::QuorumCommand& command,
+                           bool may_pass) {
   Operation& operation = make(origin, id, command);
   const std::string_view name = operation.command.key();
-  enqueue(operation, command.is_coordinated()
-                         ? keys_.make_private(name, context_.table().slot_of(name))
-                         : key_of(name));
+  Key* key = command.is_coordinated() ? nullptr : &key_of(name);
+  if (may_pass && key != nullptr && key->is_exclusive && command.is_read()) [[unlikely]] {
+    operation.direct.passes_writes = true;
+    key = nullptr;
+  }
+  enqueue(operation,
+          key != nullptr ? *key : keys_.make_private(name, context_.table().slot_of(name)));
   return operation;
 }
 

@@ -46,7 +46,9 @@ class Operations {
   Operations(const Context& context, Output& output, Counters& counters, Listener& listener);
 
   /// Returns a new operation, which is last in the queue of its key.
-  Operation& add(Origin origin, uint64_t id, const redis::QuorumCommand& command);
+  /// With `may_pass`, a read that would wait there gets a private queue.
+  Operation& add(Origin origin, uint64_t id, const redis::QuorumCommand& command,
+                 bool may_pass = false);
   /// Returns a new commit group, which takes the place of its queue's operations up to `last`.
   Operation& add_group(const redis::QuorumCommand& command, Operation& last);
   /// Ends the group's members that are answered. The others return to the queue, behind the group.
@@ -107,8 +109,8 @@ class Operations {
     woken_keys_.clear();
   }
   bool has_woken_keys() const { return !woken_keys_.empty(); }
-  /// Moves a step from its private queue to its key's queue: to the end, or behind the running
-  /// operation if the step passes_queue().
+  /// Moves a step or a read from its private queue to its key's queue: to the end, or behind the
+  /// running operation if the step passes_queue().
   void join_queue(Operation& step);
   /// Returns false if no step waits that may pass the lock. Otherwise makes such a step the first
   /// in the queue. REQUIRES: the key's first operation is Blocked.

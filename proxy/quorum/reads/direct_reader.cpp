@@ -174,6 +174,8 @@ void DirectReader::conclude(Operation& operation, uint8_t replica, ReplicaMask a
 
 void DirectReader::leave_to_owner(Operation& operation) {
   ++counters_.inconclusive_reads;
+  if (operation.direct.passes_writes && !mutated(Mutation::kOwnerReadPassesWrites))
+    return operations_.join_queue(operation);
   operation.enter<Inconclusive>();
   operations_.wake(*operation.key);
 }

@@ -35,7 +35,9 @@ class DirectReader : DirectReaderDependencies {
   static bool can_read(const Operation& operation) {
     const Origin origin = operation.caller.origin;
     return operation.command.is_read() && !operation.command.has_several_keys() &&
-           (origin == Origin::kClient || (origin == Origin::kStep && operation.key->is_private));
+           (operation.key->is_private
+                ? origin == Origin::kClient || origin == Origin::kStep
+                : origin == Origin::kClient && !operation.direct.passes_writes);
   }
   void start(Operation& operation);
   void on_answer(Operation& operation, uint8_t replica, const acceptor::Answer* answer);

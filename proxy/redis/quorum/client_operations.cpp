@@ -43,14 +43,15 @@ size_t ClientOperations::weight_of_steps(const QuorumCommand& command) {
 
 DispatchResult ClientOperations::submit(Session& session, const QuorumCommand& command) {
   const bool runs_alone = command.has_several_keys();
-  if (runs_alone && session.slots.in_flight() != 0) return Wait::kAnswered;
+  const bool is_only_command = session.slots.in_flight() == 0;
+  if (runs_alone && !is_only_command) return Wait::kAnswered;
   const size_t weight = weight_of(session, command);
   if (!has_room(session, weight)) return Wait::kBackend;
   ClientOperation& operation = open(session, Kind::kCommand, weight);
   if (session.tracking != nullptr) [[unlikely]]
     track(session, operation, command);
-  begin(operation, command);
-  if (runs_alone && session.slots.in_flight() != 0) session.hold_later_commands(Wait::kAnswered);
+  const bool has_own_queue = begin(operation, command, is_only_command) || runs_alone;
+  if (has_own_queue && session.slots.in_flight() != 0) session.hold_later_commands(Wait::kAnswered);
   return kDone;
 }
 
@@ -130,16 +131,20 @@ void ClientOperations::track(const Session& session, ClientOperation& operation,
   operation.tracked = tracked_.begin(TrackedCommands::origin_of(session, operation.slot), command);
 }
 
-void ClientOperations::begin(ClientOperation& operation, const QuorumCommand& command) {
+bool ClientOperations::begin(ClientOperation& operation, const QuorumCommand& command,
+                             bool may_pass) {
   operation.shape = reply_shape_of(command);
   if (!operation.resp3) operation.queued_shapes = queued_shapes_of(command);
   operation.is_write = !command.is_read();
   if (!key_waiters_.empty() && operation.is_write) note_waited_keys(operation, command);
   const base::SlabId id = operation.id;
   QuorumPool* pool = pools_.find(operation.pool);
-  if (pool == nullptr)
-    return finish(id, quorum::End::kFailed, pools_.absence_error(operation.pool), std::nullopt);
-  pools_.coordinator_of(*pool).submit(quorum::OperationId{number_of(id)}, command, pools_.now());
+  if (pool == nullptr) {
+    finish(id, quorum::End::kFailed, pools_.absence_error(operation.pool), std::nullopt);
+    return false;
+  }
+  return pools_.coordinator_of(*pool).submit(quorum::OperationId{number_of(id)}, command,
+                                             pools_.now(), may_pass);
 }
 
 void ClientOperations::note_waited_keys(ClientOperation& operation, const QuorumCommand& command) {

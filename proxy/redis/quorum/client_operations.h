@@ -121,7 +121,8 @@ class ClientOperations {
   static size_t weight_of_steps(const QuorumCommand& command);
   ClientOperation& open(Session& session, Kind kind, size_t weight);
   void track(const Session& session, ClientOperation& operation, const QuorumCommand& command);
-  void begin(ClientOperation& operation, const QuorumCommand& command);
+  /// See Coordinator::submit() for the result and for `may_pass`.
+  bool begin(ClientOperation& operation, const QuorumCommand& command, bool may_pass = false);
   /// Returns false if there is no room. Otherwise begins a read of the proxy's own.
   bool begin_read(cluster::PoolId pool, Kind kind, base::SlabId owner, uint32_t tag,
                   const QuorumCommand& read);

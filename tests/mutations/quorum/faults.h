@@ -78,6 +78,8 @@ inline constexpr std::array kQuorumFaults = {
           "a read does not wait for the write before it"),
     Fault(quorum::Mutation::kReadsOutOfOrder, "reads_out_of_order",
           "a later read returns an older state"),
+    Fault(quorum::Mutation::kOwnerReadPassesWrites, "owner_read_passes_writes",
+          "a read that has passed the writes of its key is reconciled beside them", "hot"),
     // Forwards.
     Fault(quorum::Mutation::kLostForwardIsFailed, "lost_forward_is_failed",
           "reports a forward without a reply as failed"),

@@ -93,8 +93,9 @@ void World::submit_call(uint32_t client, Call call) {
        words_of(call) + " (" + std::to_string(id) + ")");
   ++me.under_way;
   proxies_[me.proxy].pending[id] = {.event = calls_.add(std::move(call)), .client = client};
-  on_proxy(me.proxy, [this, id, command](Proxy& proxy) {
-    proxy.coordinator->submit(quorum::OperationId{id}, command, now_of(proxy));
+  const bool waits_for_replies = profile_.depth == 1 && me.under_way == 1 && !is_calm_;
+  on_proxy(me.proxy, [this, id, command, waits_for_replies](Proxy& proxy) {
+    proxy.coordinator->submit(quorum::OperationId{id}, command, now_of(proxy), waits_for_replies);
   });
 }
 

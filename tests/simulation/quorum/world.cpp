@@ -234,8 +234,9 @@ void World::submit(uint32_t client, uint32_t key, Verb verb) {
   note("client " + std::to_string(client) + " at proxy " + std::to_string(me.proxy) + ": " +
        args[0] + " " + of.name + " " + event.text + " (" + std::to_string(id) + ")");
   proxies_[me.proxy].pending[id] = {key, place, client, is_transaction};
-  on_proxy(me.proxy, [this, id, command](Proxy& proxy) {
-    proxy.coordinator->submit(quorum::OperationId{id}, command, now_of(proxy));
+  const bool waits_for_replies = profile_.depth == 1 && !is_calm_;
+  on_proxy(me.proxy, [this, id, command, waits_for_replies](Proxy& proxy) {
+    proxy.coordinator->submit(quorum::OperationId{id}, command, now_of(proxy), waits_for_replies);
   });
 }
 
