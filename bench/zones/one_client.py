@@ -100,7 +100,7 @@ def modes(count):
 
     def cell(sidecar, pipeline):
         try:
-            return f"{round_trips(sidecar, pipeline, count):.1f}"
+            return round_trips(sidecar, pipeline, count)
         except Refused:
             return "refused"
 

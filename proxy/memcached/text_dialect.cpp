@@ -74,6 +74,7 @@ bool TextDialect::log_in_to_drill(Session& session, std::string_view line) {
   session.is_canary = true;
   if (relay_.pools.plan().drill.accepts(line.substr(0, line.find_first_of("\r\n")))) {
     session.authenticated = true;
+    session.pacing.open_first_window();  // a canary sends two commands, and its replies are small
     replies_.send(session, "OK");
   } else {
     session.closing = true;

@@ -25,6 +25,7 @@ struct Options {
   uint32_t sweep_rate = limits::kSweepRate;  ///< the most keys that a sweep repairs per second
   base::Duration sweep_pause = limits::kSweepPause;  ///< between two passes that are not urgent
   uint64_t part_size = limits::kPartSize;  ///< approximate bytes per part of a large state
+  size_t installs_at_once = limits::kInstallsAtOnce;
   uint32_t group_reply_bytes = limits::kGroupReplyBytes;
   uint16_t record_keys = limits::kRecordKeys;  ///< how many of them are used
   /// The bound of each table that only saves work: known keys, spare buffers, tombstones,

@@ -37,7 +37,7 @@
 #include "proxy/quorum/gc/expirer.h"
 #include "proxy/quorum/gc/tombstones.h"
 #include "proxy/quorum/gc/write_tracker.h"
-#include "proxy/quorum/group_commit.h"
+#include "proxy/quorum/group_commit/group_commit.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/operations.h"

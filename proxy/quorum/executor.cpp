@@ -1,9 +1,11 @@
 #include "proxy/quorum/executor.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 
 #include "backends/redis/quorum/command_reply.h"
+#include "backends/redis/quorum/commit_group.h"
 #include "backends/redis/quorum/write_plan.h"
 #include "proxy/quorum/gc/expirer.h"
 #include "proxy/quorum/gc/tombstones.h"
@@ -66,6 +68,7 @@ void Executor::make_plan(Operation& operation, std::string_view read_reply) {
     base.stayed_absent = watched->version.term == operation.attempt.term &&
                          absent_keys_.is_absent_since(key.hash, watched->version);
   }
+  base.group_members = key.group_members;
   const bool needs_base = operation.command.needs_base();
   const redis::TransactionId* holder = base.holder();
   const bool is_kept = holder != nullptr && !mutated(Mutation::kExpireLockedKey);
@@ -139,7 +142,7 @@ void Executor::on_chosen(Operation& operation) {
     operation.attempt.is_plan_made = false;
     return make_plan(operation);
   }
-  counters_.writes += operation.command.write_count();
+  counters_.writes += std::min(adapt_group_size(operation), operation.command.write_count());
   if (operation.plan.may_make_key) absent_keys_.note_made(key.hash);
   if (!operation.plan.messages.empty()) output_.published.push_back(operation.plan.messages);
   if (!operation.caller.is_answered) {
@@ -200,6 +203,24 @@ void Executor::go_on_from_result(Operation& operation) {
   const std::string_view value = state.present() ? operation.read_reply : std::string_view();
   if (!operation.command.is_read()) return make_plan(operation, value);
   reply_to_read(operation, {state.version, state.type, state.expires_at_ms}, value);
+}
+
+uint32_t Executor::adapt_group_size(const Operation& operation) {
+  const base::Duration wanted =
+      std::max(context_.time_for_proposal() / 2, limits::kHarmlessGroupTime);
+  base::Duration took = context_.now() - operation.proposal.began_at;
+  const bool is_group = operation.command.is_commit_group();
+  if (!is_group && took < wanted / limits::kFirstGroupMembers) [[likely]]
+    return 1;
+  uint32_t run = operation.command.member_count();
+  if (operation.plan.body != acceptor::Body::kCommitGroup && is_group) return run;
+  uint16_t& members = operation.key->group_members;
+  run = std::min<uint32_t>(run, members);
+  took -= 2 * servers_.round_trip_of(operation.set, operation.voted(Vote::Kind::kAccepted));
+  const int64_t fitting = wanted * run / std::max(took, base::Duration(1));
+  const int64_t most = std::min(run == members ? 4 * run : members, redis::kMaxGroupMembers);
+  members = static_cast<uint16_t>(std::clamp<int64_t>(fitting, 1, most));
+  return run;
 }
 
 void Executor::on_withdrawn(Operation& operation) {

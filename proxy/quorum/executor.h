@@ -62,6 +62,10 @@ class Executor : ExecutorDependencies {
   static bool is_base_cached(const Operation& operation);
   /// Runs the command on the whole state that was just chosen. A further read could differ again.
   void go_on_from_result(Operation& operation);
+  /// Returns the number of the commands that a chosen write has run. Adapts how many the key's next
+  /// group may have, so that slow commands neither block a server for long nor miss their
+  /// deadlines.
+  uint32_t adapt_group_size(const Operation& operation);
   void on_withdrawn(Operation& operation);
   /// Answers the caller if the withdrawal of its write has begun, but will not succeed.
   void abandon_withdrawal(Operation& operation);

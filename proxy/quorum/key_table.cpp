@@ -54,6 +54,7 @@ Key& KeyTable::make(std::string_view name, uint16_t slot) {
   free_ = key.chain;
   key.name.assign(name);
   key.slot = slot;
+  key.group_members = limits::kFirstGroupMembers;
   key.is_known = false;
   key.base.version = {};
   key.is_exclusive = false;

@@ -20,6 +20,7 @@ struct Key {
   std::string name;
   uint64_t hash = 0;
   uint16_t slot = 0;
+  uint16_t group_members = 0;   ///< see Executor::adapt_group_size()
   bool is_known = false;        ///< `base` is the newest chosen state under `known_term`
   bool is_exclusive = false;    ///< `first` is running and is not a direct read
   bool is_private = false;      ///< see KeyTable::make_private()

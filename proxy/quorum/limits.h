@@ -66,6 +66,11 @@ inline constexpr base::Duration kUnreachableDelay = std::chrono::milliseconds(10
 /// no client waits for the proposal and a quorum answers.
 inline constexpr uint32_t kAttemptsBeforeTermBump = 2;
 
+/// The members that servers run in a key's first commit group. The bound then follows their speed.
+inline constexpr uint16_t kFirstGroupMembers = 16;
+/// A group may take this long however short the timeout is: a busy server takes that for any
+/// request.
+inline constexpr base::Duration kHarmlessGroupTime = std::chrono::milliseconds(50);
 /// A commit group ends with the member that makes its replies longer than this.
 inline constexpr uint32_t kGroupReplyBytes = 64u << 10;
 /// After a forwarded group of at least so many commands, which took twice this delay, the next

@@ -36,7 +36,7 @@ enum class Origin : uint8_t {
   kSweep,        ///< a sweep checks the key; no client waits for a reply
   kStep,         ///< a transaction of this worker needs the step (transactions/steps.h)
   kExpiry,       ///< the key is read because it may have expired (gc/expirer.h)
-  kCommitGroup,  ///< the operation stands in for its members (group_commit.h)
+  kCommitGroup,  ///< the operation stands in for its members (group_commit/group_commit.h)
 };
 
 /// Names an open write (gc/write_tracker.h). 0 names none.

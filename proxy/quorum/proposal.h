@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "consensus/base/time.h"
 #include "consensus/base/version.h"
 #include "proxy/quorum/replica_set.h"
 #include "proxy/quorum/vote.h"
@@ -41,6 +42,7 @@ struct Proposal {
   ReplicaMask refused_by = 0;     ///< replicas that refuse all writes; see Operation::refusal
   uint64_t copy = 0;              ///< the number of the copy that `staged` refers to
   uint64_t pieces = 0;            ///< the pieces of a dump that this copy has staged, or 0
+  base::Instant began_at{};
   base::Version version;
   base::Version base;
   acceptor::Type base_type = acceptor::Type::kNone;  ///< see acceptor::Delta

@@ -335,6 +335,7 @@ void Proposer::begin_proposal(Operation& operation, Purpose purpose) {
   ASSERT(!slots_.is_term_over(operation));
   ASSERT(slots_.counter() < base::kMaxCounter);
   proposal.purpose = purpose;
+  proposal.began_at = context_.now();
   proposal.attempts = 0;
   proposal.is_repeated = false;
   proposal.effects = Proposal::Effects::kNone;

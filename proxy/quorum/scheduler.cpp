@@ -4,7 +4,7 @@
 
 #include "consensus/base/version.h"
 #include "proxy/quorum/byzantine/unconfirmed_terms.h"
-#include "proxy/quorum/group_commit.h"
+#include "proxy/quorum/group_commit/group_commit.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
 #include "proxy/quorum/ownership/owner_router.h"

@@ -59,7 +59,7 @@ struct Reading {
 /// without a result, a step that has passed the queue, an operation that such a step has passed, or
 /// a member that its group has not run.
 struct Inconclusive {};
-/// Another operation stands in for this one (group_commit.h).
+/// Another operation stands in for this one (group_commit/group_commit.h).
 struct Grouped {
   Operation* group = nullptr;
   uint32_t commands = 0;  ///< its share of the group's members

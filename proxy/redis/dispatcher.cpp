@@ -275,6 +275,8 @@ Stop Dispatcher::log_in_to_drill(Session& session, Arguments arguments) {
     return shared_.replies.refuse(session, "ERR " + std::string(relay::kWrongDrillSecret));
   }
   session.authenticated = true;
+  // A canary's replies are small. With a window of one, its two commands would time out in turn.
+  session.pacing.open_first_window();
   session.restrict_commands();
   return shared_.replies.ok(session);
 }

@@ -23,10 +23,20 @@ constexpr uint32_t kHeadsOfMember = 2;
 /// Returns true if the reply has the same size on each replica, and passes Lua unchanged.
 bool has_stable_reply(RedisCommand id) {
   using enum RedisCommand;
-  constexpr std::array kOthers = {kSrandmember, kHrandfield,  kZrandmember,    kXpending,  kWatch,
-                                  kXinfoStream, kXinfoGroups, kXinfoConsumers, kBitfieldRo};
+  constexpr std::array kOthers = {
+      kSrandmember, kHrandfield,  kZrandmember,       kXpending,
+      kWatch,       kXinfoStream, kXinfoGroups,       kXinfoConsumers,
+      kBitfieldRo,  kExpiretime,  kPexpiretime,       kGeosearch,
+      kGeoradius,   kGeoradiusRo, kGeoradiusbymember, kGeoradiusbymemberRo};
   return std::ranges::find(kOthers, id) == kOthers.end() &&
          !has_trait(id, wire::CommandTrait::kScansKey);
+}
+
+/// The messages of a script that this guess misses are published all the same.
+bool seems_to_publish(std::string_view body) {
+  const std::string text = base::lower(body);
+  return text.find("publish',") != std::string::npos ||
+         text.find("publish\",") != std::string::npos;
 }
 
 bool may_script_join(const QuorumCommand& script) {
@@ -36,8 +46,7 @@ bool may_script_join(const QuorumCommand& script) {
   const bool is_new = comment != std::string_view::npos &&
                       body.substr(comment + kCallerComment.size()).starts_with('0');
   return script.id() == RedisCommand::kEval && script.shown_keys() == 1 &&
-         script.arguments()[1] == script.key() && !is_new &&
-         !may_publish(body, script.arguments().words());
+         script.arguments()[1] == script.key() && !is_new && !seems_to_publish(body);
 }
 
 bool may_transaction_join(const QuorumCommand& transaction) {
@@ -199,7 +208,7 @@ class ServerRun {
  public:
   explicit ServerRun(Plan& out) : out_(out) {}
 
-  void plan(const QuorumCommand& group);
+  void plan(const QuorumCommand& group, uint32_t members);
 
  private:
   void add_head(char letter, size_t words) {
@@ -217,11 +226,11 @@ class ServerRun {
   bool has_grown_ = false;
 };
 
-void ServerRun::plan(const QuorumCommand& group) {
+void ServerRun::plan(const QuorumCommand& group, uint32_t members) {
   out_.kind = Plan::Kind::kDelta;
   out_.body = acceptor::Body::kCommitGroup;
   QuorumCommand member;
-  for (uint32_t i = 0; i < group.member_count(); ++i) {
+  for (uint32_t i = 0; i < std::min(group.member_count(), members); ++i) {
     group.get_member(i, member);
     const BulkArguments& arguments = member.arguments();
     if (member.kind() == QuorumCommand::Kind::kCommand) {
@@ -290,7 +299,7 @@ void plan_group(const QuorumCommand& group, const BaseState& base, std::string_v
   if (local.plan(group, out)) return;
   out.reply.clear();
   if (local.changes_nothing()) return plan_reads(group, base, read_reply, now_ms, out);
-  ServerRun(out).plan(group);
+  ServerRun(out).plan(group, base.group_members);
 }
 
 PlannedMember take_planned_member(std::span<const std::string_view>& arguments) {

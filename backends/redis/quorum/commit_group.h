@@ -1,11 +1,13 @@
 // A commit group: commands of one key, its members, that share one proposal and one forward. It is
 // a QuorumCommand whose arguments are the encoded members. Each member gets the reply that it would
-// get alone, after the members before it. proxy/quorum/group_commit.h forms the groups. Pure.
+// get alone, after the members before it. proxy/quorum/group_commit/group_commit.h forms the
+// groups. Pure.
 //
 // The owner computes the result of a group itself if it would compute that of each member.
 // Otherwise the servers run the members (scripts/run.lua).
 //
-// The members run until their replies fill QuorumCommand::reply_room(). So the reply of a group is
+// The members run until their replies fill QuorumCommand::reply_room(), and a server runs at most
+// BaseState::group_members. So the reply of a group is
 // an array for its first members, and the others have not run. Each element is a bulk string with
 // the member's reply, or is empty if that reply is lost.
 #pragma once

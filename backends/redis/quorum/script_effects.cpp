@@ -18,11 +18,6 @@ bool names_publish(std::string_view word) {
 
 }  // namespace
 
-bool may_publish(std::string_view body, std::span<const std::string_view> args) {
-  return base::lower(body).find("publish") != std::string::npos ||
-         std::ranges::any_of(args, names_publish);
-}
-
 std::set<size_t> channels_of_script(std::string_view body) {
   std::string text = base::lower(body);
   std::erase_if(text, [](char c) { return base::is_space(c) || c == '\'' || c == '"'; });
@@ -42,7 +37,10 @@ std::optional<std::string_view> key_of_script(std::string_view body,
                                               std::span<const std::string_view> args) {
   const auto is_first = [&](std::string_view key) { return key == keys.front(); };
   if (!keys.empty() && std::ranges::all_of(keys, is_first)) return keys.front();
-  if (!may_publish(body, args)) return std::nullopt;
+  if (base::lower(body).find("publish") == std::string::npos &&
+      std::ranges::none_of(args, names_publish)) {
+    return std::nullopt;
+  }
   const std::set<size_t> channels = channels_of_script(body);
   for (size_t i = 0; i < keys.size(); ++i) {
     if (!channels.contains(i + 1)) return keys[i];

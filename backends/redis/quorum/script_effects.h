@@ -22,9 +22,6 @@ inline constexpr std::string_view kNoKey = "~q:none";
 /// unless the script has once ended normally (proxy/redis/busy/script_calls.h).
 inline constexpr std::string_view kCallerComment = "\n--quorate-caller:";
 
-/// Returns true if the text of the script, or one of its arguments, names PUBLISH.
-bool may_publish(std::string_view body, std::span<const std::string_view> args);
-
 /// Returns the indexes, from 1, of the KEYS to which the text publishes.
 std::set<size_t> channels_of_script(std::string_view body);
 

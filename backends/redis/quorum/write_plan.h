@@ -28,6 +28,8 @@ struct BaseState {
   base::Version gc_watermark{};  ///< if `version` is zero: a tombstone up to here may be forgotten
   bool stayed_absent = false;    ///< the owner knows that the key was not created since WATCH
   std::optional<Mark> mark{};
+  uint32_t group_members =
+      UINT32_MAX;  ///< the most members of a commit group that a server may run
 
   bool present() const { return type != acceptor::Type::kNone; }
   /// Returns the transaction that has locked the key, or nullptr.

@@ -193,7 +193,7 @@ void SlotOwnership::install_soon(uint16_t slot) {
 
 bool SlotOwnership::waits_for_turn(uint16_t slot) {
   // Every transaction needs kTransactionSlot.
-  if (installing_.size() < limits::kInstallsAtOnce || slot == cluster::kTransactionSlot)
+  if (installing_.size() < context_.options().installs_at_once || slot == cluster::kTransactionSlot)
     return false;
   if (!std::exchange(slots_[slot].is_due, true)) {
     due_.push_back(slot);
@@ -203,7 +203,8 @@ bool SlotOwnership::waits_for_turn(uint16_t slot) {
 }
 
 void SlotOwnership::install_due() {
-  for (size_t begun = 0; begun < limits::kInstallsAtOnce && !due_.empty(); due_.pop_back()) {
+  for (size_t begun = 0; begun < context_.options().installs_at_once && !due_.empty();
+       due_.pop_back()) {
     const uint16_t slot = due_.back();
     slots_[slot].is_due = false;
     const bool is_wanted = is_left_to_us(slot) && ReplicaSet(context_.table(), slot).count > 0;
@@ -400,7 +401,7 @@ void SlotOwnership::activate(uint16_t slot) {
   state.owner = context_.self();
   ++counters_.takeovers;
   std::erase(installing_, slot);
-  if (!due_.empty() && installing_.size() <= limits::kInstallsAtOnce / 2) install_due();
+  if (!due_.empty() && installing_.size() <= context_.options().installs_at_once / 2) install_due();
   listener_.on_slot_owned(slot);
 }
 

@@ -1,5 +1,7 @@
 """Keys that begin with ~q:d: belong to a drill. Other clients can neither use nor see them."""
 
+import time
+
 import harness
 from drill.drills import Drill
 from harness import connect, slow, wait_until
@@ -132,6 +134,20 @@ class RedisKeys(ShardsTest):
                 lambda: canary.ask("SMEMBERS", CANARIES[0]) == [] and b"smembers" in copy.ask("INFO", "commandstats"),
                 "a read from the replica",
             )
+
+    def test_the_second_command_of_a_new_canary_does_not_wait_for_the_first_reply(self):
+        server = self.redis()
+        proxy = self.quorate({"p": {"backends": [server.address]}}, workers=1)
+        with Drill(proxy) as drill:
+            canaries = [self.client(proxy, "QUORATE", "DRILL", drill.secret) for _ in range(8)]
+            write(canaries[0], "SET", CANARIES[0], "0")
+            server.freeze()
+            for canary in canaries:
+                canary.send_raw(encode("INCRBY", CANARIES[0], 1) * 2)
+            time.sleep(0.05)
+            server.thaw()
+            pairs = [(canary.read(), canary.read()) for canary in canaries]
+            self.assertEqual([second - first for first, second in pairs], [1] * len(canaries))
 
     def test_a_plain_info_walks_no_keys(self):
         server = self.redis()

@@ -56,6 +56,14 @@ class HotKey(QuorumTest):
         for protocol in (2, 3):
             self.check_like_a_server([*calls, *transaction, *overflow], protocol)
 
+    def test_the_scripts_of_a_restricted_user_share_groups(self):
+        self.distant("a", users="user default on nopass ~* &* +@all\nuser app on >secret ~* &* +@all -@dangerous")
+        with Resp(self.members[0].proxy.address()) as client:
+            client.ask("AUTH", "app", "secret")
+            client.ask("EVAL", SCRIPTS[0], 1, "k")
+            self.assertEqual(client.ask_all([("EVAL", SCRIPTS[0], 1, "k")] * 20), list(range(2, 22)))
+        wait_until(lambda: self.count("commit_groups") > 0, "a group")
+
     def test_large_replies_and_the_order_of_fields_survive_a_group(self):
         self.distant()
         pushes = [("RPUSH", "k", b"%d" % number * 9000) for number in range(20)]

@@ -32,6 +32,7 @@ void World::start_proxy(uint32_t index) {
   options.seed = random_.next();
   options.pool = cluster::PoolSerial{1};
   options.sweep_pause = std::chrono::microseconds(profile_.sweep_pause_us);
+  options.installs_at_once = profile_.installs_at_once;
   options.group_reply_bytes = profile_.group_reply_bytes;
   if (profile_.part_size != 0) options.part_size = profile_.part_size;
   // Strings then travel in parts, too, and most collections as pieces of their dump.

@@ -52,6 +52,7 @@ Profile general(base::Random& random) {
   profile.distant_backend = static_cast<uint32_t>(random.below(5));
   profile.distant_proxy = static_cast<uint32_t>(random.below(8));
   profile.distance_us = draw.one_of(0, 0, 0, 2000, 15'000);
+  profile.installs_at_once = draw.small(1, 32);
   profile.group_reply_bytes = draw.small(1 << 16, 1 << 16, 40, 12);
   return profile;
 }

@@ -99,6 +99,7 @@ struct Profile {
   uint32_t distant_backend = 0, distant_proxy = 0;
   int64_t distance_us = 0;
   uint32_t group_reply_bytes = 1 << 16;
+  uint32_t installs_at_once = 32;
   uint32_t faults = 4;
   std::vector<Fault> swarm;    ///< each fault is a random one of these
   uint32_t lost_forwards = 0;  ///< percent of forwards that bring the loss of their owner

@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include "backends/wire/resp_tree.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/common/clock.h"
 #include "proxy/config/address.h"
@@ -58,7 +59,7 @@ class AnyRoute final : public Route {
 
   void note_replies(const config::Address& address, const Replies& replies) {
     const auto is_error = [](const std::string& reply) {
-      return reply.starts_with('-') || reply.starts_with("SERVER_ERROR");
+      return wire::is_error(reply) || reply.starts_with("SERVER_ERROR");
     };
     if (!replies.problem.empty() || std::ranges::any_of(replies.all, is_error)) return;
     const std::lock_guard lock(mutex_);

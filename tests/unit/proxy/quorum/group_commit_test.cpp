@@ -83,6 +83,9 @@ TEST_CASE("quorum: an owner groups the commands of several senders, scripts and 
 TEST_CASE("quorum: a commit group is bounded in members and in bytes") {
   const auto versions_for = [](size_t count, const Words& words) {
     HotKey scene;
+    scene.block(1);
+    scene.submit_all(1, std::vector(100, kIncr));  // the groups of a key begin small
+    scene.release();
     const uint64_t counter = scene.counter();
     scene.block(1);
     const Ids ids = scene.submit_all(1, std::vector(count, words));
@@ -93,6 +96,19 @@ TEST_CASE("quorum: a commit group is bounded in members and in bytes") {
   CHECK(versions_for(redis::kMaxGroupMembers, kIncr) == 1);
   CHECK(versions_for(redis::kMaxGroupMembers + 2, kIncr) == 2);
   CHECK(versions_for(4, {"append", "{k}", std::string(redis::kMaxGroupBytes * 2 / 5, 'x')}) == 2);
+}
+
+TEST_CASE("quorum: after a slow command, a key's next group is small") {
+  HotKey scene;
+  for (uint32_t i = 0; i < 3; ++i) scene.hold(0, i);
+  scene.submit(1, kIncr);
+  const Ids ids = scene.submit_all(1, std::vector(3, kIncr));
+  scene.pass(100ms);
+  scene.let_step();
+  scene.let_step();
+  CHECK(scene.ends_of(ids) == Words{"ok :2", "", ""});
+  scene.let_step();
+  CHECK(scene.ends_of(ids) == Words{"ok :2", "ok :3", "ok :4"});
 }
 
 TEST_CASE("quorum: the members after a large reply run in the next group, in their order") {

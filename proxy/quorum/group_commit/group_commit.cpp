@@ -1,4 +1,4 @@
-#include "proxy/quorum/group_commit.h"
+#include "proxy/quorum/group_commit/group_commit.h"
 
 #include "backends/redis/quorum/commit_group.h"
 #include "backends/wire/resp_cursor.h"
