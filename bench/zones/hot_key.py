@@ -80,9 +80,9 @@ def open_loop(program, seconds):
         return offer(on, INCR, 1500, seconds)
 
 
-def overload(program, command, seconds, **attributes):
+def overload(program, command, seconds, clients, **attributes):
     with zones(program, **attributes) as on:
-        capacity = repeat(on.voter_addresses(), [command], seconds / 4, clients=180)["rate"]
+        capacity = repeat(on.voter_addresses(), [command], seconds / 4, clients)["rate"]
         return offer(on, command, 3 * capacity, seconds)
 
 

@@ -39,7 +39,9 @@ def times_ms(proxy, pipeline, count):
 
 
 def round_trips(proxy, pipeline, count):
-    return int(statistics.median(times_ms(proxy, pipeline, count)) / LONG_MS)
+    """Each message takes half a round trip. The rest of the time is CPU time."""
+    messages = int(statistics.median(times_ms(proxy, pipeline, count)) / (LONG_MS / 2))
+    return messages / 2 if messages % 2 else messages // 2
 
 
 def pipelines(program, count):

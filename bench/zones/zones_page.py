@@ -5,7 +5,10 @@ from network import FAR_MS, NEAR_MS
 from one_client import LONG_MS
 from report import write_page
 
-OVERLOAD = "The capacity is the rate of 180 clients that wait for their replies. Target: no `-INDETERMINATE`."
+OVERLOAD = (
+    "The capacity is the rate of {} clients that wait for their replies. Target: no `-INDETERMINATE`. A latency counts "
+    "from the planned time, and so includes backpressure. `unanswered` commands still waited 8 s after the load."
+)
 SECTIONS = {
     "hot_key": ("60 clients write one key", "Commands a second. Target: 10 times the rate of 0.3.0."),
     "others": (
@@ -15,9 +18,9 @@ SECTIONS = {
     "open_loop": ("1,500 INCRs a second are offered to one key", "A latency counts from the planned time."),
     "overload": (
         "INCRs at three times the key's capacity",
-        f"The hosts are {LONG_MS} ms apart, so that this load starves no process. {OVERLOAD}",
+        "The hosts are 40 ms apart, so that this load starves no process. " + OVERLOAD.format(900),
     ),
-    "overload_alone": ("A script that publishes, at three times the key's capacity", OVERLOAD),
+    "overload_alone": ("A script that publishes, at three times the key's capacity", OVERLOAD.format(60)),
     "pipelines": ("Round trips of a pipeline to one list", "Target: ten RPUSH take at most twice as long as one."),
     "reads": ("1,000 GETs a second of one key, beside 200 INCRs", "Target: a quarter of the p99 of 0.3.0."),
     "far_server": (f"One of three servers is {FAR_MS} ms away", "Target: 1.2 times the mean with all servers near."),
@@ -76,7 +79,7 @@ def write(folder, kept):
         "`make bench NAME=zones` wrote this page. There are three voters with one worker each, and three servers. "
         f"A relay puts a round trip of {NEAR_MS} ms between any two hosts; only clients are next to their proxies. "
         f"A number of round trips is a median time with {LONG_MS} ms between the hosts, divided by that delay "
-        "and rounded down.",
+        "and rounded down to a half.",
         "",
         f"All processes shared {os.cpu_count()} cores, so the highest rates are limited by the CPU.",
         "",
