@@ -39,8 +39,8 @@ def times_ms(proxy, pipeline, count):
 
 
 def round_trips(proxy, pipeline, count):
-    """Each message takes half a round trip. The rest of the time is CPU time."""
-    messages = int(statistics.median(times_ms(proxy, pipeline, count)) / (LONG_MS / 2))
+    """Each message takes half a round trip. The first pipeline only creates the key."""
+    messages = int(min(times_ms(proxy, pipeline, count + 1)[1:]) / (LONG_MS / 2))
     return messages / 2 if messages % 2 else messages // 2
 
 

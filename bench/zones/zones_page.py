@@ -78,7 +78,7 @@ def write(folder, kept):
         "",
         "`make bench NAME=zones` wrote this page. There are three voters with one worker each, and three servers. "
         f"A relay puts a round trip of {NEAR_MS} ms between any two hosts; only clients are next to their proxies. "
-        f"A number of round trips is a median time with {LONG_MS} ms between the hosts, divided by that delay "
+        f"A number of round trips is the shortest time with {LONG_MS} ms between the hosts, divided by that delay "
         "and rounded down to a half.",
         "",
         f"All processes shared {os.cpu_count()} cores, so the highest rates are limited by the CPU.",

@@ -30,7 +30,7 @@ target_link_libraries(quorum_simulation PRIVATE quorate_quorum scripted_server
   serial_history quorate_canary)
 add_test(NAME simulation/quorum COMMAND quorum_simulation --seeds ${seeds} ${FEW_SEEDS})
 # A replica was silent when a tombstone was dropped, and kept it until the next routine sweep.
-quorate_seed_test(quorum silent_at_drop 188)
+quorate_seed_test(quorum silent_at_drop 2775)
 add_test(NAME simulation/quorum/twice
          COMMAND quorum_simulation --seeds ${again} --from 50000 --twice --allow-zero)
 add_test(NAME simulation/quorum/scripts
