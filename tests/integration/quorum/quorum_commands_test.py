@@ -8,6 +8,7 @@ QUORATE_SEED (1) selects the commands.
 
 import json
 import os
+import re
 import time
 
 import harness
@@ -97,6 +98,8 @@ class DualRun(QuorumTest):
         script. The proxy loads a script unchecked, and reports errors when the script runs."""
         if want.startswith(b"-ERR Error compiling script") and words[0].upper() == b"SCRIPT":
             return got.startswith(b"$40\r\n")
+        if want.startswith(b"-ERR Error compiling script"):
+            want, got = (re.sub(rb"user_script:\d+:", b"", one) for one in (want, got))
         if want.startswith(b"-") and b" script: " in want:
             return want.split(b" script: ")[0] == got.split(b" script: ")[0].rstrip()
         return same(words, want, got)

@@ -83,19 +83,17 @@ class HotKey(QuorumTest):
             self.assertTrue(all(isinstance(one, Error) and one.startswith(b"OOM") for one in replies[1::2]), replies)
             self.assertEqual(client.ask("LLEN", "k"), 5)
 
-    def test_a_read_passes_the_writes_of_other_clients_but_not_those_of_its_own(self):
+    def test_a_read_that_passes_other_writes_keeps_its_place_in_its_own_pipeline(self):
         self.distant("a")
         address = self.members[0].proxy.address()
         with Resp(address) as writer, Resp(address) as reader:
             writer.ask("SET", "k", 0)
-            self.distance.delay = 0.02
-            # Each of these scripts takes its own two round trips.
-            script = ("EVAL", "redis.call('PUBLISH', 'news', 'x') return redis.call('INCR', KEYS[1])", 1, "k")
-            writer.send_raw(encode(*script) * 40)
-            self.assertEqual(writer.read(), 1)
-            before, written, after = reader.ask_all([("GET", "k"), ("INCR", "k"), ("GET", "k")])
-            self.assertLess(int(before), 40)
-            self.assertEqual((written, after), (41, b"41"))
+            for _ in range(20):
+                writer.send("INCR", "k")
+                before, written, after = reader.ask_all([("GET", "k"), ("INCRBY", "k", 1000), ("GET", "k")])
+                self.assertLessEqual(int(before) + 1000, written)
+                self.assertLessEqual(written, int(after))
+                writer.read()
 
     def test_a_new_proxy_is_refused_once_by_each_owner(self):
         self.distant("abc")

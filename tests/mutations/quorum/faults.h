@@ -79,7 +79,7 @@ inline constexpr std::array kQuorumFaults = {
     Fault(quorum::Mutation::kReadsOutOfOrder, "reads_out_of_order",
           "a later read returns an older state"),
     Fault(quorum::Mutation::kOwnerReadPassesWrites, "owner_read_passes_writes",
-          "a read that has passed the writes of its key is reconciled beside them", "hot"),
+          "a read that has passed the writes of its key is reconciled beside them", "hot", 32),
     // Forwards.
     Fault(quorum::Mutation::kLostForwardIsFailed, "lost_forward_is_failed",
           "reports a forward without a reply as failed"),
@@ -101,7 +101,7 @@ inline constexpr std::array kQuorumFaults = {
           "a write is reported as failed because its settlement has failed", "steady"),
     // Commit groups.
     Fault(quorum::Mutation::kMembersOfUnknownGroupRunAgain, "members_of_unknown_group_run_again",
-          "the members of a group with an unknown outcome run again", "hot"),
+          "the members of a group with an unknown outcome run again", "hot", 318),
     Fault(quorum::Mutation::kMemberFailsWhileGroupRuns, "member_fails_while_group_runs",
           "a member is reported as failed at its deadline although its group may be applied",
           "hot"),
@@ -110,10 +110,10 @@ inline constexpr std::array kQuorumFaults = {
     Fault(quorum::Mutation::kUnrunMemberSucceeds, "unrun_member_succeeds",
           "a member that has not run gets the reply of the last one that has", "hot"),
     Fault(quorum::Mutation::kMemberUnderAnyTerm, "member_under_any_term",
-          "a forwarded write joins a group under another term than its sender knows", "hot"),
+          "a forwarded write joins a group under another term than its sender knows", "hot", 359),
     Fault(quorum::Mutation::kUntaggedIsUnapplied, "untagged_is_unapplied",
           "a write runs again because the last group lacks it, although an earlier one had it",
-          "hot"),
+          "hot", 129),
     Fault(quorum::Mutation::kSettleByUnchosenRecord, "settle_by_unchosen_record",
           "a write is settled by the record of a group that was never chosen", "hot"),
     // Joint phases.

@@ -45,6 +45,20 @@ TEST_CASE("quorum: the owner waits for a server's reply to a read of an expired 
   CHECK(scene.end_of(read) == "ok :0");
 }
 
+TEST_CASE("quorum: a read passes the writes of other clients, unless it needs the owner") {
+  Scene scene;
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  for (uint32_t i = 0; i < 3; ++i) scene.hold(0, i);
+  scene.submit(1, {"set", "{k}", "w"});
+  CHECK(scene.end_of(scene.submit_only(1, {"get", "{k}"})) == "ok $1 v");
+  scene.let_one(0, 0);  // the two replicas that the reader reaches differ now
+  scene.cut(1, 2);
+  const uint64_t read = scene.submit_only(1, {"get", "{k}"});
+  CHECK(scene.end_of(read) == "");
+  for (uint32_t i = 0; i < 3; ++i) scene.flow(0, i);
+  CHECK(scene.end_of(read) == "ok $1 w");
+}
+
 TEST_CASE("quorum: reads leave a distant replica out, and use it again once it is near") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");

@@ -94,6 +94,11 @@ uint64_t Scene::submit(uint32_t proxy, const std::vector<std::string>& words) {
   return submit(proxy, command);
 }
 
+uint64_t Scene::submit_only(uint32_t proxy, const std::vector<std::string>& words) {
+  may_pass_ = true;
+  return submit(proxy, words);
+}
+
 uint64_t Scene::submit_script(uint32_t proxy, const std::string& key) {
   const std::string_view keys[] = {key};
   redis::QuorumCommand command;
@@ -126,7 +131,8 @@ uint64_t Scene::submit(uint32_t index, const redis::QuorumCommand& command) {
   Proxy& proxy = proxies_[index];
   const uint64_t id = next_operation_++;
   proxy.ends[id] = "";
-  proxy.coordinator->submit(quorum::OperationId{id}, command, now());
+  proxy.coordinator->submit(quorum::OperationId{id}, command, now(),
+                            std::exchange(may_pass_, false));
   carry_out(index);
   deliver_all();
   return id;

@@ -48,6 +48,8 @@ class Scene {
 
   /// Returns the command's id. The command may end at once.
   uint64_t submit(uint32_t proxy, const std::vector<std::string>& words);
+  /// The same, for a client that has no other command under way.
+  uint64_t submit_only(uint32_t proxy, const std::vector<std::string>& words);
   /// Submits a client's script on this key.
   uint64_t submit_script(uint32_t proxy, const std::string& key);
   /// Submits MULTI … EXEC. `watched` is the outcome of WATCH {k}, or empty.
@@ -228,6 +230,7 @@ class Scene {
   std::map<uint64_t, ForwardedCommand> forwarded_commands_;
   std::vector<quorum::Output::SlotRequest> slot_requests_;
   bool delays_forwards_ = false;
+  bool may_pass_ = false;
   uint64_t next_operation_ = 1;
   size_t publications_ = 0;
   uint64_t next_forwarded_ = 1;
