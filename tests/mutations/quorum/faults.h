@@ -53,7 +53,7 @@ inline constexpr std::array kQuorumFaults = {
           "keeps its term when the replicas change", "steady"),
     Fault(quorum::Mutation::kSkipReconciliation, "skip_reconciliation",
           "builds on a state that no majority has"),
-    Fault(quorum::Mutation::kServeExpired, "serve_expired", "returns expired values", "expiry", 20),
+    Fault(quorum::Mutation::kServeExpired, "serve_expired", "returns expired values", "expiry", 128),
     Fault(quorum::Mutation::kExpireWithoutCommit, "expire_without_commit",
           "reports a key as expired without writing a tombstone", "expiry"),
     Fault(quorum::Mutation::kLeaveUnheld, "leave_unheld",
