@@ -81,6 +81,9 @@ def write(folder, kept):
         f"A number of round trips is the shortest time with {LONG_MS} ms between the hosts, divided by that delay "
         "and rounded down to a half.",
         "",
+        "The column `times` is the figure of this program divided by that of the reference. The two differ in their "
+        "commit, even if they report the same release.",
+        "",
         f"All processes shared {os.cpu_count()} cores, so the highest rates are limited by the CPU.",
         "",
     ]

@@ -241,10 +241,7 @@ void ServerRun::plan(const QuorumCommand& group, uint32_t members) {
     add_head(is_script ? 'S' : 'T', arguments.count());
     out_.arguments.append(arguments.bulks());
     out_.argument_count += arguments.count();
-    if (is_script) {
-      out_.kind = Plan::Kind::kState;
-      out_.may_make_key = true;
-    }
+    if (is_script) out_.kind = Plan::Kind::kState;
     for (size_t at = 0; !is_script && at < arguments.count();) {
       const QueuedCommand queued = QueuedCommand::next(arguments, at);
       note(queued.id, queued.arguments);

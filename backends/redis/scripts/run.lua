@@ -222,6 +222,7 @@ local function run_group()
     local reply
     if member == 'S' then
       reply = run_script(first, last) or nil
+      if kind == '-' and not has_existed then has_existed = real.call('EXISTS', key) == 1 end
     else
       reply = run_commands(first, last)
       if member ~= 'T' then reply = reply[1][1] end

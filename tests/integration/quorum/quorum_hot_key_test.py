@@ -64,6 +64,17 @@ class HotKey(QuorumTest):
             self.assertEqual(client.ask_all([("EVAL", SCRIPTS[0], 1, "k")] * 20), list(range(2, 22)))
         wait_until(lambda: self.count("commit_groups") > 0, "a group")
 
+    def test_watch_sees_whether_a_group_has_made_its_absent_key(self):
+        self.distant("a")
+        address = self.members[0].proxy.address()
+        idle, make = ("EVAL", "return 1", 1, "k"), ("EVAL", "return redis.call('INCR', KEYS[1])", 1, "k")
+        with Resp(address) as watcher, Resp(address) as other:
+            other.ask_all([idle, make, ("DEL", "k")])  # a new script travels alone
+            for script, result in ((idle, []), (make, None)):
+                watcher.ask("WATCH", "k")
+                other.ask_all([("DEL", "k"), script, ("DEL", "k")])
+                self.assertEqual(watcher.ask_all([("MULTI",), ("EXEC",)])[-1], result)
+
     def test_large_replies_and_the_order_of_fields_survive_a_group(self):
         self.distant()
         pushes = [("RPUSH", "k", b"%d" % number * 9000) for number in range(20)]
