@@ -10,9 +10,9 @@
 // connections, of the clients' protocol or of Raft.
 //
 // Invariants: a version is only ever proposed with one state, and only under this worker's term. A
-// key has one proposal at a time, and its operations take effect in the order of submission. An
-// operation ends as kFailed only if it can never be chosen. Every queue has a bound
-// (limits.h).
+// key has one proposal at a time, and its operations take effect in the order of submission,
+// unless submit() lets a read pass. An operation ends as kFailed only if it can never be chosen.
+// Every queue has a bound (limits.h).
 //
 // Only the worker calls the coordinator, and never from within another call. After each event the
 // worker carries out the output and calls carried_out().

@@ -2,7 +2,7 @@
 //
 // The operations of a key take effect in the order of their queue. Direct reads run side by side;
 // any other operation runs alone, or in a commit group with those behind it. Only the steps of
-// transactions may pass others.
+// transactions may pass others; a read that passes writes has a queue of its own.
 #pragma once
 
 #include "proxy/quorum/key_table.h"

@@ -9,6 +9,7 @@
 //                    │                └─► Blocked ─► Inconclusive     a transaction's lock
 //                    └─► Transacting ─► Ready, or Routing again       a command of several keys
 //   Queued, or a direct read in any stage ─► Grouped ─► Queued, if it has not run
+//   Forwarded ─► CommitDelay ─► Ready                          a commit group
 #pragma once
 
 #include <cstdint>
