@@ -6,7 +6,8 @@ protocol: redis
 # An upgrade can change between the first three.
 consistency: ""
 # With none, async and all. When the number changes, the keys of Redis migrate.
-shards: 2
+# null = 1 in a new release, and else as many as the release has. Only a number removes a shard.
+shards: null
 # With async and all: the replicas of each primary, 1 to 3.
 replicasPerShard: 1
 # With quorum and byzantine: the number of servers. 0 = 3 for quorum, and 4 for byzantine.
@@ -31,6 +32,16 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []  # [{name: registry}]
 clusterDomain: cluster.local
+# The beginning of all objects' names. "" = RELEASE-quorate, or RELEASE if it contains "quorate". It cannot change.
+fullnameOverride: ""
+# For all objects and pods. A change restarts the pods.
+commonLabels: {}
+
+# For all pods. None of them talks to the API server, so they get no token.
+serviceAccount:
+  create: false
+  name: ""  # "" = the release's name with `create`, and else the namespace's default
+  annotations: {}
 
 auth:
   # Clients need a password. null = true for Redis, and false for memcached, whose clients often have no login.
@@ -75,6 +86,9 @@ proxies:
   nodeSelector: {}
   affinity: {}
   tolerations: []
+  sidecars: []  # further containers
+  extraVolumes: []
+  extraVolumeMounts: []  # for the container of quorate
 
 servers:
   redisImage: redis:7.4.7
@@ -101,6 +115,9 @@ servers:
   nodeSelector: {}
   affinity: {}
   tolerations: []
+  sidecars: []  # further containers, such as an exporter
+  extraVolumes: []
+  extraVolumeMounts: []  # for the container of the server
 
 # For the container beside each server, the Job of an upgrade, and `helm test`.
 agent:
@@ -137,8 +154,13 @@ securityContext:
   capabilities: {drop: [ALL]}
 
 service:
-  type: ClusterIP
+  type: ClusterIP  # NodePort or LoadBalancer for clients outside Kubernetes
   port: 0  # 0 = 6379 for Redis, and 11211 for memcached
+  nodePort: 0  # 0 = Kubernetes chooses one
+  # Only these networks reach a LoadBalancer, and the NetworkPolicy allows them: [10.20.0.0/16]
+  loadBalancerSourceRanges: []
+  # Local keeps the client's address, which the NetworkPolicy checks. With Cluster, that is a node's address.
+  externalTrafficPolicy: ""  # "" = Local with loadBalancerSourceRanges, and else Cluster
   sentinel: false  # port 26379 answers as a Sentinel, for clients inside Kubernetes
   annotations: {}
 

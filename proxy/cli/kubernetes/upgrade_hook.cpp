@@ -47,15 +47,34 @@ int refuse_upgrade(const std::string& why, std::ostream& err) {
   return kExitFailed;
 }
 
-std::set<std::string> agreed_servers(const cluster::ClusterMap& map, const std::string& pool) {
-  std::set<std::string> addresses;
+/// Returns one property of each server of `pool`, without repetitions.
+std::set<std::string> of_agreed_servers(const cluster::ClusterMap& map, const std::string& pool,
+                                        auto property) {
+  std::set<std::string> found;
   for (const auto& [serial, backend] : map.backends) {
     if (map.pools.at(backend.pool).spec.name == pool &&
         backend.state != cluster::BackendState::kRemoved) {
-      addresses.insert(backend.spec.address);
+      found.insert(std::invoke(property, backend.spec));
     }
   }
-  return addresses;
+  return found;
+}
+
+std::set<std::string> agreed_servers(const cluster::ClusterMap& map, const std::string& pool) {
+  return of_agreed_servers(map, pool, &cluster::BackendSpec::address);
+}
+
+/// Returns why the file would remove a shard that `options` keeps, or nullopt.
+std::optional<std::string> why_shards_stay(const HookOptions& options,
+                                           const cluster::ClusterMap& map,
+                                           const config::PoolSettings& pool) {
+  std::set<std::string> wanted;
+  for (const config::BackendSettings& server : pool.backends) wanted.insert(server.shard_name());
+  const size_t agreed = of_agreed_servers(map, pool.name, cluster::shard_name_of).size();
+  if (!options.keeps_shards || agreed <= wanted.size()) return std::nullopt;
+  const std::string count = std::to_string(agreed);
+  return "the release has " + count + " shards, and only the value `shards` removes one. " +
+         "To keep them, set shards=" + count;
 }
 
 /// Returns which server of the file is not in `agreed` and accepts no connection, or "".
@@ -153,7 +172,7 @@ void await_no_reason(const std::function<std::string()>& reason, std::ostream& e
 
 }  // namespace
 
-int run_before_upgrade(ApplyOptions options, std::ostream& err) {
+int run_before_upgrade(HookOptions options, std::ostream& err) {
   const auto observer = begin_hook(options, 1min, err);
   if (!observer) return kExitFailed;
   const config::PoolSettings& pool = observer->file.pools.front();
@@ -164,6 +183,7 @@ int run_before_upgrade(ApplyOptions options, std::ostream& err) {
   }
   if (!read.ok()) return read.error();
   const FileAndCluster& sides = read.value();
+  if (const auto why = why_shards_stay(options, sides.map, pool)) return refuse_upgrade(*why, err);
   if (const std::string why = refusal_for_plan(options, sides, err); !why.empty())
     return refuse_upgrade(why, err);
 
@@ -181,12 +201,14 @@ int run_before_upgrade(ApplyOptions options, std::ostream& err) {
   return remove_unlisted_voters(sides, observer->file.cluster, err);
 }
 
-int run_after_upgrade(ApplyOptions options, std::ostream& err) {
+int run_after_upgrade(HookOptions options, std::ostream& err) {
   const auto observer = begin_hook(options, base::Duration::max(), err);
   if (!observer) return kExitFailed;
   const config::PoolSettings& pool = observer->file.pools.front();
   const auto map = fetch_map(observer->admin, err);
   if (!map.ok()) return map.error();
+  if (const auto why = why_shards_stay(options, map.value(), pool))
+    return refuse_upgrade(*why, err);
   const std::set<std::string> agreed = agreed_servers(map.value(), pool.name);
   await_no_reason([&] { return why_new_server_is_absent(pool, agreed); }, err);
   if (!apply_within(24, options, err)) return kExitFailed;

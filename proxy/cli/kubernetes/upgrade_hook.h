@@ -11,10 +11,15 @@
 
 namespace quorate::cli::kubernetes {
 
+struct HookOptions : ApplyOptions {
+  /// The file's number of shards is only the chart's default, so the hook refuses to lower it.
+  bool keeps_shards = false;
+};
+
 /// Fails if `apply` would refuse the file. If servers or voters leave, applies it at once.
 /// `options.file` is that of an observer with one pool, and with all voters in `join`.
-int run_before_upgrade(ApplyOptions options, std::ostream& err);
+int run_before_upgrade(HookOptions options, std::ostream& err);
 /// Waits until the file's servers run, applies the file, and waits until they are ready.
-int run_after_upgrade(ApplyOptions options, std::ostream& err);
+int run_after_upgrade(HookOptions options, std::ostream& err);
 
 }  // namespace quorate::cli::kubernetes

@@ -50,13 +50,14 @@ void add_server_pod_commands(CLI::App& group, int& result) {
 }
 
 void add_upgrade_hook_command(CLI::App& group, int& result) {
-  const auto options = std::make_shared<ApplyOptions>();
+  const auto options = std::make_shared<kubernetes::HookOptions>();
   auto* apply = group.add_subcommand("apply", "join as an observer, and apply its file's pool");
   apply->add_option("file", options->file, "the observer's configuration")->required();
   auto* before = apply->add_flag("--before")
                      ->description(
                          "the pods have not changed yet: check the plan, and\napply it only if "
                          "servers or voters leave");
+  apply->add_flag("--keep-shards", options->keeps_shards, "refuse a file with fewer shards");
   apply->add_flag("--allow-hidden-keys", options->allows_hidden_keys, "as for quorate apply");
   apply->add_flag("--allow-plaintext", options->allows_plaintext, "as for quorate apply");
   apply->add_flag("--allow-refusals", options->change.request.allow_refusals,

@@ -31,7 +31,7 @@ class Variants(ChartTest):
         return [shard["copies"] for shard in self.pool()["shards"]]
 
     def test_shards_leave_and_return_by_upgrades_and_rollbacks(self):
-        self.install()
+        self.install("shards=2")
         self.start_writer()
         self.upgrade("shards=1")
         self.check_keys()
@@ -43,7 +43,7 @@ class Variants(ChartTest):
         self.await_all_well()
 
     def test_the_mode_and_the_replicas_change_and_harmful_upgrades_are_refused(self):
-        self.install("consistency=none")
+        self.install("shards=2,consistency=none")
         self.start_writer()
         self.check_refused("shards=1,consistency=all", "Add servers in one upgrade")
         self.check_refused("consistency=quorum", "cannot change to or from")
@@ -174,7 +174,7 @@ class Variants(ChartTest):
             return [client.sendall(request + b"\r\n") or client.recv(100) for request in requests][-1]
 
     def test_memcached_loses_items_only_with_consent(self):
-        self.install("protocol=memcached")
+        self.install("shards=2,protocol=memcached")
         self.assertEqual(self.ask_memcached(b"set k 0 0 1\r\nv"), b"STORED\r\n")
         for values in "shards=3", "shards=1":
             self.upgrade(values)

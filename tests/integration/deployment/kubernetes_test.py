@@ -168,7 +168,7 @@ class LifeCycle(ChartTest):
     @slow
     def test_a_release_gets_a_shard_and_new_pods_under_load_and_keeps_every_key(self):
         self.start_kubernetes()
-        self.install()
+        self.install("shards=2")
         self.assertEqual([shard["copies"] for shard in self.pool()["shards"]], [2, 2])
         for prefix, count in ("quorate", 3), ("quorate-shard-0", 2), ("quorate-shard-1", 2):
             self.assertEqual(

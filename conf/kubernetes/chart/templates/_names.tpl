@@ -1,7 +1,12 @@
 {{/* Names, and what follows from the values. A template that answers a question prints "" for no. */}}
 
 {{- define "quorate.name" -}}
-{{ .Release.Name }}{{ if not (contains "quorate" .Release.Name) }}-quorate{{ end }}
+{{ .Values.fullnameOverride | default (contains "quorate" .Release.Name | ternary .Release.Name (print .Release.Name "-quorate")) }}
+{{- end }}
+
+{{/* Prints "" for the namespace's default. With --reuse-values, the values of release 0.3.0 lack the key. */}}
+{{- define "quorate.serviceAccount" -}}
+{{- with .Values.serviceAccount }}{{ .name | default (.create | empty | ternary "" (include "quorate.name" $)) }}{{ end }}
 {{- end }}
 
 {{- define "quorate.domain" -}}
@@ -55,6 +60,18 @@
 {{- end }}
 {{- end }}
 
+{{/* Prints the number of shards in the release's ConfigMap. That is 0 at the installation, and in `helm template`. */}}
+{{- define "quorate.installedShards" -}}
+{{- $name := include "quorate.name" . }}
+{{- $file := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "quorate.toml" "" }}
+{{- regexFindAll (printf `"%s-shard-[0-9]+-0[.]` $name) $file -1 | uniq | len }}
+{{- end }}
+
+{{/* Prints "yes" if the chart has chosen the number of shards, which it then must not lower. */}}
+{{- define "quorate.keepsShards" -}}
+{{ if not (or .Values.shards .Values.existingServers.backends (include "quorate.isQuorum" .)) }}yes{{ end }}
+{{- end }}
+
 {{/* The StatefulSets of the servers, as a YAML list of {name, size}. */}}
 {{- define "quorate.serverSets" -}}
 {{- if .Values.existingServers.backends }}
@@ -63,7 +80,7 @@
 - name: {{ include "quorate.name" . }}-server
   size: {{ .Values.quorumServers | default (eq .Values.consistency "quorum" | ternary 3 4) }}
 {{- else }}
-{{- range until (int .Values.shards) }}
+{{- range until (int (.Values.shards | default (max 1 (include "quorate.installedShards" .)))) }}
 - name: {{ include "quorate.name" $ }}-shard-{{ . }}
   size: {{ eq $.Values.consistency "none" | ternary 1 (add1 $.Values.replicasPerShard) }}
 {{- end }}
@@ -84,24 +101,27 @@
 {{- end }}
 {{- end }}
 
-{{/* These two take (list $ COMPONENT). */}}
+{{/* Takes (list $ COMPONENT). */}}
 {{- define "quorate.selector" -}}
 app.kubernetes.io/name: quorate
 app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
+{{/* Takes (list $ SELECTOR MORE…), where SELECTOR is YAML. Adds the maps MORE and commonLabels; the first value of a key wins. */}}
 {{- define "quorate.labels" -}}
-{{ include "quorate.selector" . }}
-app.kubernetes.io/version: {{ (first .).Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ (first .).Release.Service }}
+{{- $labels := fromYaml (index . 1) }}
+{{- range append (slice . 2) (first .).Values.commonLabels | compact }}{{ $labels = merge $labels . }}{{ end }}
+{{- toYaml $labels }}
 {{- end }}
 
-{{/* Takes (list $ SUFFIX COMPONENT). */}}
+{{/* Takes (list $ SUFFIX COMPONENT), and optionally a map with further labels. */}}
 {{- define "quorate.metadata" -}}
+{{- $root := first . }}
+{{- $own := dict "app.kubernetes.io/version" $root.Chart.AppVersion "app.kubernetes.io/managed-by" $root.Release.Service -}}
 metadata:
-  name: {{ include "quorate.name" (first .) }}{{ index . 1 }}
-  namespace: {{ (first .).Release.Namespace | quote }}
+  name: {{ include "quorate.name" $root }}{{ index . 1 }}
+  namespace: {{ $root.Release.Namespace | quote }}
   labels:
-    {{- include "quorate.labels" (list (first .) (last .)) | nindent 4 }}
+    {{- include "quorate.labels" (concat (list $root (include "quorate.selector" (list $root (index . 2))) $own) (slice . 3)) | nindent 4 }}
 {{- end }}

@@ -3,6 +3,9 @@
 {{/* Takes (list $ VALUES), where VALUES is .Values.proxies or .Values.servers. */}}
 {{- define "quorate.podSettings" -}}
 automountServiceAccountToken: false
+{{- with include "quorate.serviceAccount" (first .) }}
+serviceAccountName: {{ quote . }}
+{{- end }}
 enableServiceLinks: false
 securityContext:
   {{- toYaml (first .).Values.podSecurityContext | nindent 2 }}
@@ -42,6 +45,11 @@ securityContext:
   {{- toYaml $root.Values.securityContext | nindent 2 }}
 resources:
   {{- toYaml (last .) | nindent 2 }}
+{{- end }}
+
+{{/* Prints the items of a list, which may be empty or absent. */}}
+{{- define "quorate.items" -}}
+{{ with . }}{{ toYaml . }}{{ end }}
 {{- end }}
 
 {{/* Takes a value `persistence`. */}}

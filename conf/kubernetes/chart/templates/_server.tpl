@@ -36,7 +36,7 @@ tls-ca-cert-file /run/secrets/tls/ca.crt
 {{- $secret := include "quorate.clusterSecret" . -}}
 metadata:
   labels:
-    {{- merge (fromYaml $selector) $servers.podLabels | toYaml | nindent 4 }}
+    {{- include "quorate.labels" (list . $selector $servers.podLabels) | nindent 4 }}
   annotations:
     {{- merge (dict "checksum/config" (include "quorate.redisConfig" . | sha256sum)) $servers.podAnnotations | toYaml | nindent 4 }}
 spec:
@@ -85,6 +85,7 @@ spec:
         {{- if .Values.tls.enabled }}
         - {name: tls, mountPath: /run/secrets/tls, readOnly: true}
         {{- end }}
+        {{- include "quorate.items" $servers.extraVolumeMounts | nindent 8 }}
   containers:
     - name: agent
       {{- include "quorate.container" (list . "" .Values.agent.resources) | nindent 6 }}
@@ -136,6 +137,7 @@ spec:
         {{- if .Values.tls.enabled }}
         - {name: tls, mountPath: /run/secrets/tls, readOnly: true}
         {{- end }}
+    {{- include "quorate.items" $servers.sidecars | nindent 4 }}
   volumes:
     {{- if $isRedis }}
     - name: config
@@ -166,5 +168,6 @@ spec:
     - name: tls
       secret: {secretName: {{ $name }}-server-tls, defaultMode: 288}
     {{- end }}
+    {{- include "quorate.items" $servers.extraVolumes | nindent 4 }}
 {{- end }}
 {{- end }}

@@ -22,6 +22,22 @@
 {{- if and .Values.pool.users (include "quorate.hasPassword" .) }}
 {{- fail "pool.users needs auth.enabled=false" }}
 {{- end }}
+{{- if and (include "quorate.keepsShards" .) (not .Values.upgrade.preUpgradeHook) (eq (include "quorate.installedShards" .) "0") }}
+{{- fail "upgrade.preUpgradeHook=false needs the value shards, because no Job then checks that every shard stays" }}
+{{- end }}
+{{- with .Values.service }}
+{{- if and (eq .type "ClusterIP") (or .nodePort .externalTrafficPolicy) }}
+{{- fail "service.nodePort and service.externalTrafficPolicy need the service.type NodePort or LoadBalancer" }}
+{{- end }}
+{{- if and .loadBalancerSourceRanges (ne .type "LoadBalancer") }}
+{{- fail "service.loadBalancerSourceRanges needs service.type=LoadBalancer" }}
+{{- end }}
+{{- end }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- if and (eq (toJson .spec.selector.matchLabels) (include "quorate.selector" (list $ "proxy") | fromYaml | toJson)) (ne .metadata.name $name) }}
+{{- fail (printf "the release's name cannot change, because its keys are on volumes of that name: set fullnameOverride=%s" .metadata.name) }}
+{{- end }}
+{{- end }}
 {{- with lookup "v1" "ConfigMap" .Release.Namespace $name }}
 {{- if ne (get .data "quorate.toml" | contains "[tls.release]") $.Values.tls.enabled }}
 {{- fail "tls.enabled cannot change: install another release, and copy the keys with quorate import redis" }}

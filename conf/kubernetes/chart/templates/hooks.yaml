@@ -27,9 +27,14 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "quorate.selector" (list $ "apply") | nindent 8 }}
+        {{- include "quorate.labels" (list $ (include "quorate.selector" (list $ "apply"))) | nindent 8 }}
     spec:
-      {{- include "quorate.hookPodSettings" $ | nindent 6 }}
+      {{- $settings := include "quorate.hookPodSettings" $ | fromYaml }}
+      {{- /* Helm creates the ServiceAccount only after the first Job. */}}
+      {{- if and (eq . $before) ($.Values.serviceAccount).create (not (lookup "v1" "ServiceAccount" $.Release.Namespace $settings.serviceAccountName)) }}
+      {{- $settings = omit $settings "serviceAccountName" }}
+      {{- end }}
+      {{- toYaml $settings | nindent 6 }}
       containers:
         - name: apply
           {{- include "quorate.container" (list $ "" $.Values.agent.resources) | nindent 10 }}
@@ -39,6 +44,9 @@ spec:
             - /etc/quorate/quorate.toml
             {{- if eq . $before }}
             - --before
+            {{- end }}
+            {{- if include "quorate.keepsShards" $ }}
+            - --keep-shards
             {{- end }}
             {{- with int $.Values.upgrade.maxPauseMilliseconds }}
             - --max-pause-ms={{ . }}

@@ -3,8 +3,7 @@
 {{- if .Values.metrics.serviceMonitor.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-{{ include "quorate.metadata" (list . "" "proxy") }}
-    {{- with .Values.metrics.serviceMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+{{ include "quorate.metadata" (list . "" "proxy" .Values.metrics.serviceMonitor.labels) }}
 spec:
   selector:
     matchLabels:
@@ -21,8 +20,7 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-{{ include "quorate.metadata" (list . "" "proxy") }}
-    {{- with .Values.metrics.prometheusRule.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+{{ include "quorate.metadata" (list . "" "proxy" .Values.metrics.prometheusRule.labels) }}
 spec:
   {{- .Files.Get "files/alerts.yml" | nindent 2 }}
 {{- end }}

@@ -1,6 +1,8 @@
 {{- if .Values.networkPolicy.enabled }}
 {{- $own := dict "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/name" "quorate" "app.kubernetes.io/instance" .Release.Name)) }}
 {{- $sidecars := dict "podSelector" (dict "matchLabels" (dict "quorate/sidecar-of" (include "quorate.name" .))) }}
+{{- $clients := prepend .Values.networkPolicy.clients $own }}
+{{- range .Values.service.loadBalancerSourceRanges }}{{ $clients = append $clients (dict "ipBlock" (dict "cidr" .)) }}{{ end }}
 {{- $members := list $sidecars }}
 {{- range list "proxy" "apply" (include "quorate.hasOldAgents" . | empty | ternary "" "server") | compact }}
 {{- $members = append $members (dict "podSelector" (dict "matchLabels" (include "quorate.selector" (list $ .) | fromYaml))) }}
@@ -16,7 +18,7 @@ spec:
   ingress:
     - ports: [{port: {{ include "quorate.port" . }}}{{ if .Values.service.sentinel }}, {port: 26379}{{ end }}]
       from:
-        {{- prepend .Values.networkPolicy.clients $own | toYaml | nindent 8 }}
+        {{- toYaml $clients | nindent 8 }}
     - ports: [{port: 7400}]
       from:
         {{- toYaml $members | nindent 8 }}

@@ -49,10 +49,16 @@ kind: Service
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  {{- with .Values.service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  {{- with .Values.service.externalTrafficPolicy | default (empty .Values.service.loadBalancerSourceRanges | ternary "" "Local") }}
+  externalTrafficPolicy: {{ . }}
+  {{- end }}
   selector:
     {{- $selector | nindent 4 }}
   ports:
-    - {name: tcp-client, port: {{ include "quorate.servicePort" . }}, targetPort: client}
+    - {name: tcp-client, port: {{ include "quorate.servicePort" . }}, targetPort: client{{ with .Values.service.nodePort }}, nodePort: {{ . }}{{ end }}}
     {{- if .Values.service.sentinel }}
     - {name: tcp-sentinel, port: 26379}
     {{- end }}
@@ -84,7 +90,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- merge (fromYaml $selector) .Values.proxies.podLabels | toYaml | nindent 8 }}
+        {{- include "quorate.labels" (list . $selector .Values.proxies.podLabels) | nindent 8 }}
       annotations:
         {{- merge (dict "checksum/config" (regexReplaceAll "\nobserver_secret = .*" (include "quorate.processConfig" (list . "proxy")) "" | sha256sum)) .Values.proxies.podAnnotations | toYaml | nindent 8 }}
     spec:
@@ -117,6 +123,8 @@ spec:
             {{- include "quorate.proxyMounts" . | nindent 12 }}
             - {name: cluster-secret, mountPath: /run/secrets/cluster, readOnly: true}
             - {name: data, mountPath: /var/lib/quorate}
+            {{- include "quorate.items" .Values.proxies.extraVolumeMounts | nindent 12 }}
+        {{- include "quorate.items" .Values.proxies.sidecars | nindent 8 }}
       volumes:
         # All keys are mounted, so a new credential or a second secret restarts no pod. The last source of a file wins.
         - name: cluster-secret
@@ -126,5 +134,6 @@ spec:
               - configMap: {name: {{ $name }}-defaults}
               - secret: {name: {{ include "quorate.clusterSecret" . }}}
         {{- include "quorate.proxyVolumes" (list . "proxy") | nindent 8 }}
+        {{- include "quorate.items" .Values.proxies.extraVolumes | nindent 8 }}
   {{- include "quorate.volumeClaim" .Values.proxies.persistence | nindent 2 }}
 {{- include "quorate.disruptionBudget" (list . "" "proxy" $selector) }}
