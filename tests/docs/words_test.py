@@ -1,4 +1,4 @@
-"""A retired word does not return, in any text or name. docs/concepts/glossary.md has the terms to use.
+"""A retired word does not return, in any text or name. The two glossaries in docs/ have the terms to use.
 
 Names are split into their words first, so "heir" also finds `shard_heir` and `HeirOf`."""
 
