@@ -2,7 +2,8 @@
 read in tests/releases/VERSION/:
 
   a/, b/         the data directories of two of the three voters: snapshot, log and last map
-  N.rdb          the data of each server of the pools with consistency quorum, byzantine and all
+  N.rdb          the data of each server of the pools with consistency quorum, byzantine and all,
+                 with a lease and a lock; and of a pool in the middle of a migration
   cluster.json   the addresses, the ring and the values; releases_test.py compares them
   frames.txt     frames between the proxies, one per line: a name, then the bytes in hex;
                  tests/unit/proxy/member/recorded_frames_test.cpp reads them
@@ -21,7 +22,8 @@ from harness.cluster import SECRET
 from harness.links import Links
 from harness.quorum import MAC_KEY
 from harness.resp import Error, Resp
-from process.recordings import READS, placement, read_values
+from memcached.cache_client import Cache
+from process.recordings import MIGRATING_KEYS, READS, placement, pool_status, read_values
 from quorum.moves import MovesTest
 
 WRITES = [
@@ -127,17 +129,38 @@ def frame_lines(connections):
 
 
 class Recording(MovesTest):
+    def leave_leases(self, member, servers):
+        """Leaves an open lease and a lock. Their records must not expire, or no later release would read them."""
+        with Resp(member.proxy.address("all")) as client:
+            self.assertIsNone(client.ask("GET", "leased:open"))
+            self.assertNotIsInstance(client.ask("QUORATE", "PREPARE", "leased:locked"), Error)
+        for server in servers:
+            with Resp(server.address) as direct:
+                self.assertEqual(len(records := direct.ask("KEYS", "~q:lease:*leased:*")), 2)
+                direct.ask_all([("PERSIST", record) for record in records])
+
+    def begin_migration(self, member, target):
+        with Resp(member.proxy.address("migrating")) as client:
+            self.assertEqual(set(client.ask_all([("SET", key, key) for key in MIGRATING_KEYS])), {b"OK"})
+        self.ok(member.cli("backend", "add", target, "-p", "migrating", "--yes", "--no-wait"))
+        wait_until(
+            lambda: pool_status(member, "migrating").get("migration", {}).get("keys_copied"), "the first keys", 30
+        )
+
     def test_a_release_is_recorded(self):
         tap = Tap()
         self.addCleanup(tap.close)
-        servers = [self.redis("--dbfilename", f"{number}.rdb") for number in range(9)]
+        servers = [self.redis("--dbfilename", f"{number}.rdb") for number in range(11)]
         backends = [one.address for one in servers]
         caches = [self.redis() for _ in range(3)]
+        memcacheds = [self.memcached().address for _ in range(2)]
         pool = {"backends": backends[:3], "consistency": "quorum", "replicas": 3}
         self.other_pools = {
             "cache": {"backends": [one.address for one in caches[:2]]},
             "byzantine": {"backends": backends[3:7], "consistency": "byzantine", "mac_key": MAC_KEY},
-            "all": {"backends": [backends[7:]], "consistency": "all", **CODEC},
+            "all": {"backends": [backends[7:9]], "consistency": "all", "lease_prefixes": ["leased:"], **CODEC},
+            "migrating": {"backends": backends[9:10], "sweep_rate": 1},
+            "memcached": {"protocol": "memcached", "backends": [memcacheds], "consistency": "async"},
         }
 
         # A recovery writes a snapshot, which the other voters then receive.
@@ -175,8 +198,13 @@ class Recording(MovesTest):
         # The drain is refused until the replica is in sync.
         wait_until(lambda: a.cli("backend", "drain", backends[7], "--yes").returncode == 0, "the failover", 30)
         self.ok(a.cli("backend", "ready", backends[7], "--yes"))
+        Cache(self, observer.proxy.address("memcached")).ask(b"set item 0 0 1\r\nx")
+        wait_until(lambda: a.cli("backend", "drain", memcacheds[0], "--yes").returncode == 0, "the switchover", 30)
+        self.ok(a.cli("backend", "ready", memcacheds[0], "--yes"))
         self.wait_until_settled(members)
         self.wait_until_the_same(servers[:3])
+        self.leave_leases(observer, servers[7:9])
+        self.begin_migration(a, backends[10])
         status = a.proxy.status()
         facts = {
             "rules": status["cluster"]["cluster_version"],
@@ -186,9 +214,12 @@ class Recording(MovesTest):
             "values": dict(zip((" ".join(words) for words in READS), values)),
             "servers": backends,
             "strings": STRINGS,
+            "memcached": memcacheds,
         }
         for member in (observer, *reversed(members)):
             member.end()
+        with Resp(backends[9]) as source:
+            self.assertGreater(source.ask("DBSIZE"), len(MIGRATING_KEYS) - 1, "the migration has ended too early")
 
         folder = os.path.join(SOURCE, "tests", "releases", status["version"])
         shutil.rmtree(folder, ignore_errors=True)

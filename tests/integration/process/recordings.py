@@ -18,6 +18,13 @@ READS = [
 ]
 
 
+MIGRATING_KEYS = [f"key:{number}" for number in range(300)]
+
+
+def pool_status(member, name):
+    return next(one for one in member.proxy.status()["pools"] if one["name"] == name)
+
+
 def read_values(client, reads=READS):
     return [repr(client.ask(*words)) for words in reads]
 

@@ -14,7 +14,8 @@ from harness.cluster import SECRET
 from harness.peer import Peer
 from harness.quorum import QuorumTest
 from harness.resp import Error, Resp
-from process.recordings import placement, read_values
+from memcached.cache_client import Cache
+from process.recordings import MIGRATING_KEYS, placement, pool_status, read_values
 
 RELEASES = os.path.join(SOURCE, "tests", "releases")
 TOO_OLD = "with cluster version 3 is too old for this cluster, which uses cluster version "
@@ -60,6 +61,19 @@ class Recorded(QuorumTest):
 
                 self.assertEqual(wait_until(read, f"the value of {key}", 30), [value.encode()])
 
+    def check_since_0_4_0(self, member, facts):
+        """These recordings also have a running migration, leases and a shard of memcached."""
+        wait_until(lambda: not pool_status(member, "migrating").get("migration"), "the migration to end", 120)
+        self.assert_strings(member.proxy.address("migrating"), {key: key for key in MIGRATING_KEYS})
+        with Resp(member.proxy.address("all")) as client:
+            for key in "leased:open", "leased:locked":
+                # The recorded lease and lock are over, but in a new recording only after lease_timeout.
+                fill = [("GET", key), ("SET", key, "row"), ("GET", key)]
+                wait_until(lambda: client.ask_all(fill)[2] == b"row", f"a fill of {key}", 30)
+        cache = Cache(self, member.proxy.address("memcached"))
+        wait_until(lambda: cache.ask(b"set item 0 0 1\r\nx") == [b"STORED"], "the shard of memcached", 30)
+        self.assertIn(pool_status(member, "memcached")["shards"][0]["primary"], facts["memcached"])
+
     def start_from(self, release):
         shutil.copytree(os.path.join(RELEASES, release), self.folder, dirs_exist_ok=True)
         with open(self.path("cluster.json")) as file:
@@ -80,6 +94,8 @@ class Recorded(QuorumTest):
         self.assertEqual(placement(a), facts["cache"], "from the last map, without a quorum")
         for number, address in enumerate(facts["servers"]):
             self.redis("--bind", address.split(":")[0], "--dbfilename", f"{number}.rdb", address=address)
+        for address in facts.get("memcached", []):
+            self.memcached("-l", address.split(":")[0], address=address)
         b.start()
         self.wait_for_voters([a, b], "abc")
         self.assertEqual(a.member_status()["cluster_version"], facts["rules"])
@@ -104,6 +120,8 @@ class Recorded(QuorumTest):
                 )
             for pool in ("byzantine", "all"):
                 self.assert_strings(member.proxy.address(pool), facts["strings"])
+        if "memcached" in facts:
+            self.check_since_0_4_0(a, facts)
 
 
 for one in sorted(os.listdir(RELEASES)):
