@@ -1,6 +1,6 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install dist deb tarball image test test-all check soak coverage format sim \
-  model-check mutations suites screenshots record-release bench deps deps-test clean
+  model-check mutations suites docs screenshots record-release bench deps deps-test clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
@@ -30,6 +30,7 @@ make bench          compare with nutcracker and haproxy (35 min; BENCH=quick: 3 
                     BENCH=check: only check that the instructions per request did not grow)
 make bench NAME=tls run another benchmark of docs/reference/benchmarks.md. NAME is one of:
                     $(BENCHMARKS)
+make docs           build the documents as a site with search, in build/site
 make screenshots    make the pictures in docs/images from a playground and a drill
 make record-release keep the files and frames of this version in tests/releases/, for a release
 make deps           install the Debian packages for building; deps-test: also those for the tests
@@ -124,6 +125,10 @@ suites: deps-test build
 	  $(PYTHON) tests/suites/$${suite}_suite.py --sources build/suites || failed=1; done; \
 	for suite in applications advise codec finding_proxies queues quorum_queues; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py || failed=1; done; exit $$failed
+docs:
+	@.ci/install docs
+	conf/site/build build/site
+	@echo 'To read it at http://127.0.0.1:8000, run: python3 -m http.server -b 127.0.0.1 -d build/site'
 screenshots: deps-test $(BUILT)
 	QUORATE=$(PACKED) tests/run_integration screenshots
 record-release: deps-test build

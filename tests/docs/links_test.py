@@ -1,4 +1,4 @@
-"""No link of a document is dead, no source names a guide that is gone, and the README stays short."""
+"""No link of a document is dead, no source names a guide that is gone, and the documents stay short."""
 
 import os
 import re
@@ -7,7 +7,8 @@ import unittest
 from markdown_links import dead_links, exists, links
 from source_tree import HISTORY, ROOT, read, tracked
 
-MAX_README_WORDS = 1200
+MAX_README_WORDS = 800
+MAX_GUIDE_WORDS = 75_000
 
 # A path from the root of the tree, or from the folder of the installed guides.
 NAMED_PATH = re.compile(r"(?:(?<![\w./-])|(?<=doc/quorate/))(docs/[\w/-]+\.md|conf/[\w./-]*\w)(?:#([\w-]+))?")
@@ -40,6 +41,10 @@ class Links(unittest.TestCase):
                     for target in links(os.path.join(ROOT, page))
                 ]
         self.assertEqual([name for name in tracked() if re.fullmatch(r"docs/.*\.md", name) and name not in reached], [])
+
+    def test_the_guides_are_short(self):
+        guides = [name for name in tracked() if re.fullmatch(r"docs/(?!internals/).*\.md", name)]
+        self.assertLessEqual(sum(len(read(name).split()) for name in guides), MAX_GUIDE_WORDS)
 
     def test_the_readme_is_short(self):
         self.assertLessEqual(len(read("README.md").split()), MAX_README_WORDS)
