@@ -293,6 +293,8 @@ Finding lost_quorum(const Situation& situation) {
         "stop that voter, run `quorate member recover` on its host, and start it again";
   } else if (const auto stop = first_stop(situation)) {
     incident.advice = stop->advice + "; also start any voter that is down";
+  } else if (has_detail(base::ErrorKind::kSecretsDiffer)) {
+    incident.advice = "give this proxy the [cluster] secret of the voters, and restart it";
   } else if (reached > voters / 2 && reached < voters &&
              std::ranges::all_of(condition.unreached, is_running)) {
     incident.why = "this proxy reaches no leader, although the other members run";

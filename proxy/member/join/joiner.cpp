@@ -95,7 +95,8 @@ void Joiner::join() {
                                                        const std::string& problem) {
     const auto registered = problem.empty() ? decode_registered(text) : base::Failure{problem};
     if (registered) return upcalls_.on_registered(registered.value());
-    if (founding_) problem_ = base::error_of(base::ErrorKind::kCannotJoin, {registered.error()});
+    problem_ = founding_ ? base::error_of(base::ErrorKind::kCannotJoin, {registered.error()})
+                         : base::Error{.text = registered.error()};
     upcalls_.warn(registered.error());
   });
 }

@@ -84,6 +84,8 @@ class Founding(ClusterTest):
         self.assertEqual(set(founder.members()), {"a"})
         self.assertEqual(stranger.get("/readyz")[0], 503)
         self.assertEqual(other.get("/readyz")[0], 503)
+        wait_until(lambda: "next: give this proxy the [cluster] secret" in stranger.cli("status").stdout, "the advice")
+        wait_until(lambda: "belongs to cluster" in other.cli("status").stdout, "the reason")
 
     def test_an_observer_that_is_not_let_in_says_why(self):
         server = self.redis()
