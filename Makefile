@@ -123,7 +123,7 @@ suites: deps-test build
 	@.ci/install suites
 	@failed=0; for suite in redis memcached redis_py; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py --sources build/suites || failed=1; done; \
-	for suite in applications advise codec finding_proxies queues quorum_queues; do QUORATE=$(CURDIR)/build/quorate \
+	for suite in applications advise client_examples codec finding_proxies queues quorum_queues; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py || failed=1; done; exit $$failed
 docs:
 	@.ci/install docs
