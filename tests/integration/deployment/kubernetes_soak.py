@@ -1,86 +1,87 @@
-"""`make soak ONLY=kubernetes`: each variant of the chart, the upgrades that could lose keys, and failures."""
+"""`make soak ONLY=kubernetes`: the first start of the chart in lab.py, access to it, and failures under load."""
 
-import base64
-import os
-import ssl
+import re
 
-from deployment.charts import CHART, FOLDER, ChartTest, manifests
+from deployment.charts import FOLDER, manifests
+from deployment.lab import ROUTER, is_ready
+from deployment.lab_cases import PROXIES, LabTest
+from deployment.machine import in_network
 from deployment.packages import read
-from deployment.pod_network import GATEWAY
-from harness import connect, main, run
-from harness.certificates import Authority
-from harness.counting_load import STALLS
+from harness import connect, main
+from harness.resp import Resp
 
-PROXIES = ["quorate-0", "quorate-1", "quorate-2"]
-ROLL = "servers.podAnnotations.restart=once"
+SERVERS = "quorate-shard-0-0", "quorate-shard-0-1"
 
 
-class Variants(ChartTest):
-    def setUp(self):
-        super().setUp()
-        self.start_kubernetes()
+def answers(address):
+    try:
+        connect(address, timeout=5).close()
+        return True
+    except TimeoutError:
+        return False
 
-    def secret(self, name, data):
-        self.api.delete(f"secrets/{name}")
-        self.api.create({"kind": "Secret", "metadata": {"name": name}, "stringData": data})
 
-    def primary(self):
-        return self.pool()["shards"][0]["primary"].split(".")[0]
-
-    def copies(self):
-        return [shard["copies"] for shard in self.pool()["shards"]]
-
-    def test_shards_leave_and_return_by_upgrades_and_rollbacks(self):
-        self.install("shards=2")
+class FirstStart(LabTest):
+    def test_a_healthy_first_start_has_one_shard_and_logs_no_warning(self):
+        self.install()
         self.start_writer()
-        self.upgrade("shards=1")
         self.check_keys()
-        for revision, copies in (1, [2, 2]), (2, [2]):
-            self.wait(lambda: ("quorate-shard-1-0" in self.nodes.pod_objects) == (revision == 2), "old pods to stop")
-            self.must_helm("rollback", "quorate", revision)
-            self.assertEqual(self.copies(), copies)
-            self.check_keys()
+        self.must_helm("test", "quorate")
+        self.assertEqual(self.copies(), [2])
+        pods = self.named("pods")
+        for names in PROXIES, SERVERS:
+            self.assertEqual(len({pods[name]["spec"]["nodeName"] for name in names}), len(names))
+        with Resp(f"{self.address('quorate-0')}:6379") as client:
+            self.assertIn(b"NOAUTH", client.ask("GET", "0"))
+        logs = "".join(self.log(container=name) for name in ("quorate", "agent", "apply"))
+        self.assertEqual("\n".join(re.findall(r".*(?:level=warn|level=error|warning:|error:).*", logs)), "")
+
+    def test_another_pod_reaches_only_the_port_of_the_clients_and_a_node_port_needs_a_rule(self):
+        self.install("service.type=NodePort,service.nodePort=30379,service.externalTrafficPolicy=Local")
+        self.must_kubectl("run", "other", "--image=your-application", "--image-pull-policy=Never")
+        self.wait(lambda: is_ready(self.named("pods")["other"]), "the pod")
+        proxy, server = self.address("quorate-0"), self.address(SERVERS[0])
+        addresses = f"{proxy}:6379", f"{proxy}:7400", f"{proxy}:9180", f"{server}:6379"
+
+        def reached():
+            with in_network(self.processes("other")[0]):
+                return list(map(answers, addresses))
+
+        self.wait(lambda: reached() == [True, False, False, False], "the NetworkPolicies")
+
+        node = self.lab.nodes[self.named("pods")["quorate-0"]["spec"]["nodeName"]]
+        self.assertFalse(answers(f"{node.address}:30379"))
+        self.upgrade("networkPolicy.clients[0].ipBlock.cidr=10.90.0.0/16")
+        self.wait(lambda: answers(f"{node.address}:30379"), "the node port")
+        with self.start_writer(f"{node.address}:30379").connect() as client:
+            self.assertIn(f" addr={client.socket.getsockname()[0]}:".encode(), client.ask("CLIENT", "INFO"))
+        self.check_keys()
+
+    def test_the_manifest_without_helm_founds_a_cluster_that_a_pod_with_a_new_volume_joins(self):
+        self.put_secret("quorate", {"secret": "s" * 32})
+        text = read(FOLDER, "cluster.yaml")
+        for number in range(3):
+            server = self.redis("--bind", "0.0.0.0", "--protected-mode", "no")
+            text = text.replace(f"redis-{number}.redis:6379", f"{ROUTER}:{server.port}")
+        for one in manifests(text):
+            self.api.create(one)
+        self.await_pods()
+        self.start_writer()
+        self.crash("quorate-2", loses_volumes=True)
+        self.wait(lambda: self.voters() == 3, "three voters")
+        self.check_keys(stopped_proxies=1)
         self.await_all_well()
 
-    def test_the_mode_and_the_replicas_change_and_harmful_upgrades_are_refused(self):
-        self.install("shards=2,consistency=none")
-        self.start_writer()
-        self.check_refused("shards=1,consistency=all", "Add servers in one upgrade")
-        self.check_refused("consistency=quorum", "cannot change to or from")
-        self.check_refused("protocol=memcached", "cannot change")
-        self.check_refused("tls.enabled=true", "cannot change")
-        self.check_refused("pool.busy_timout=1s", "did you mean")
-        for values, copies in (
-            ("consistency=async,replicasPerShard=2", 3),
-            (f"consistency=all,replicasPerShard=1,{ROLL}", 2),
-            ("consistency=none", 1),
-            ("consistency=all", 2),
-        ):
-            self.upgrade(values)
-            self.assertEqual(self.copies(), [copies] * 2)
-            self.check_keys()
 
-    def test_settings_of_the_servers_and_of_the_pool_change(self):
-        self.install("shards=1")
-        self.start_writer()
-        self.upgrade("servers.maxMemoryMiB=100,servers.redisConfig=maxmemory-policy allkeys-lru")
-        self.check_keys()
-        self.secret("keys", {"key": base64.b64encode(os.urandom(32)).decode()})
-        self.upgrade("proxies.extraSecret=keys,pool.encrypt_keys[0]=${file:/run/secrets/extra/key}")
-        self.upgrade("pool.encrypt_keys[0]=${file:/run/secrets/extra/key}", "--set-string", "pool.encrypt_prefixes={1}")
-        self.assertEqual(self.pool()["policies"]["encrypt"], [{"prefix": "1", "stage": "strict"}])
-        self.check_refused("pool.encrypt_prefixes={other}", "upgrade.allowPlaintext")
-        self.check_keys(allows_errors=True)
-
+class Pods(LabTest):
     def test_evictions_crashes_and_lost_volumes_lose_no_key(self):
-        self.install("shards=1")
+        self.install()
         self.start_writer()
-        servers = ["quorate-shard-0-0", "quorate-shard-0-1"]
-        self.wait(lambda: self.api.evict(servers[0]), "an eviction")
-        self.assertFalse(self.api.evict(servers[1]))
-        self.wait(lambda: self.api.evict(servers[1]), "the next eviction")
+        self.wait(lambda: self.api.evict(SERVERS[0]), "an eviction")
+        self.assertFalse(self.api.evict(SERVERS[1]))
+        self.wait(lambda: self.api.evict(SERVERS[1]), "the next eviction")
         self.await_pods()
-        for name in servers:  # a deletion does not ask the budget
+        for name in SERVERS:  # a deletion does not ask the budget
             self.api.delete(f"pods/{name}")
         self.await_pods()
         self.check_keys()
@@ -90,197 +91,78 @@ class Variants(ChartTest):
         self.crash("quorate-1", loses_volumes=True)
         self.wait(lambda: self.voters() == 3, "three voters")
         self.check_keys(allows_errors=True)
-        self.crash(*PROXIES, *servers)
+        self.crash(*PROXIES, *SERVERS)
         self.check_keys(allows_errors=True)
 
-    def test_the_proxies_grow_and_shrink_and_a_new_installation_finds_the_keys(self):
-        self.install("shards=1")
-        self.start_writer()
-        for count in 5, 3, 5, 3:
-            self.upgrade(f"proxies.count={count}")
-            self.wait(lambda: self.voters() == count, f"{count} voters")
-            self.await_all_well()
-            if count == 3:
-                refused = self.helm("upgrade", "quorate", CHART, "--reuse-values", "--set", "proxies.count=5")
-                self.assertIn("kubectl delete pvc data-quorate-3", refused.stderr)
-                for number in 3, 4:
-                    self.api.delete(f"persistentvolumeclaims/data-quorate-{number}")
-                self.wait(
-                    lambda: not {"data-quorate-3", "data-quorate-4"} & set(self.nodes.claims), "the volumes to go"
-                )
-        self.must_helm("uninstall", "quorate")
-        self.wait(lambda: not self.nodes.pod_objects, "all pods to stop")
-        self.install("shards=1")
-        self.check_keys(allows_errors=True)
 
-    def test_a_rollback_ends_an_upgrade_whose_pods_cannot_start(self):
-        self.install("shards=1")
-        self.start_writer()
-        self.assertNotEqual(
-            self.helm(
-                "upgrade",
-                "quorate",
-                CHART,
-                "--reuse-values",
-                "--timeout=30s",
-                "--set",
-                "shards=2,servers.resources.requests.cpu=100",
-            ).returncode,
-            0,
-        )
-        self.assertNotEqual(self.helm("test", "quorate").returncode, 0)
-        self.must_helm("rollback", "quorate", 1)
-        self.assertEqual(self.copies(), [2])
-        self.check_keys()
+class Nodes(LabTest):
+    """Three releases share the nodes: the default one, `quorum` with TLS, and memcached."""
 
-    def test_all_pods_roll_at_once_with_the_default_pauses_while_dns_caches_old_addresses(self):
-        self.nodes.network.dns_cache_seconds = 30
-        self.must_helm("install", "quorate", CHART, "--wait")
-        self.start_writer()
-        self.upgrade("image.tag=next,shards=3,upgrade.maxPauseMilliseconds=2500")
-        self.assertLessEqual(len(self.writer.errors), len(PROXIES), self.writer.errors)
-        self.check_keys(allows_errors=True)
-        self.assertEqual(self.pool()["failovers"]["count"], 0)
+    def setUp(self):
+        super().setUp()
+        self.quorum, self.cache = LabTest(), LabTest()
+        self.releases = self, self.quorum, self.cache
+        for other in self.quorum, self.cache:
+            other.setUp()
+            self.addCleanup(other.doCleanups)
+        self.addCleanup(self.restore_nodes)
+        self.install()
+        self.quorum.install_with_tls("consistency=quorum")
+        self.cache.install("protocol=memcached")
+        for one in self.releases:
+            one.start_writer()
 
-    def test_servers_without_volumes_roll_only_if_they_have_replicas(self):
-        self.install("shards=1,consistency=none,servers.persistence.enabled=false")
-        self.start_writer()
-        self.check_refused(f"consistency=all,{ROLL}", "upgrade.allowKeyLoss")
-        self.upgrade("consistency=all")
-        self.upgrade(ROLL)
-        self.check_keys()
+    def restore_nodes(self):
+        for node in self.lab.nodes.values():
+            if not node.runs():
+                node.boot()
+        self.kubectl("uncordon", *self.lab.nodes)
 
-    def check_quorum_pool(self, consistency, count):
-        self.install(f"consistency={consistency}")
-        self.start_writer()
-        for values in ROLL, *(f"quorumServers={count + more}" for more in (1, 0, 1)):
-            self.upgrade(values)
-            # On a busy machine, a proxy may give another up, and with it the writes that it has forwarded.
-            self.check_keys(
-                allows_errors=any(words in self.nodes.log(f"{pod}.quorate") for pod in PROXIES for words in STALLS)
-            )
-        text = read(FOLDER, "sidecar.yaml")
-        self.check_sidecars(self.start_sidecars(text.replace("# - {", "- {") if consistency == "byzantine" else text))
-        self.must_helm("test", "quorate")
+    def check_releases(self, **options):
+        for one in self.releases:
+            one.await_pods()
+        self.assertEqual(self.cache.writers[0].accept_misses(), [])
+        for one in self.releases:
+            one.check_keys(**options)
 
-    def test_a_quorum_pool_rolls_grows_and_shrinks(self):
-        self.check_quorum_pool("quorum", 3)
+    def pods_on(self, *nodes):
+        return [pod for pod in self.lab.pods.copy().values() if pod["spec"].get("nodeName") in nodes]
 
-    def test_a_byzantine_pool_rolls_grows_and_shrinks(self):
-        self.check_quorum_pool("byzantine", 4)
+    def cut_power(self, *nodes):
+        for name in nodes:
+            self.lab.nodes[name].cut_power()
+        for one in self.releases:
+            one.allows_restarts = True
+        self.wait(lambda: not any(map(is_ready, self.pods_on(*nodes))), "Kubernetes to notice")
 
-    def ask_memcached(self, *requests):
-        with connect(f"{self.nodes.network.resolve('quorate')[0]}:11211", tls=self.tls) as client:
-            return [client.sendall(request + b"\r\n") or client.recv(100) for request in requests][-1]
-
-    def test_memcached_loses_items_only_with_consent(self):
-        self.install("shards=2,protocol=memcached")
-        self.assertEqual(self.ask_memcached(b"set k 0 0 1\r\nv"), b"STORED\r\n")
-        for values in "shards=3", "shards=1":
-            self.upgrade(values)
-            self.assertEqual(self.ask_memcached(b"add k 0 0 1\r\nw"), b"NOT_STORED\r\n")
-        self.check_refused(ROLL, "upgrade.allowKeyLoss")
-        self.upgrade(f"{ROLL},upgrade.allowKeyLoss=true")
-        self.assertEqual(self.ask_memcached(b"set k 0 0 1\r\nv"), b"STORED\r\n")
-        self.assertEqual(self.copies(), [2])
-        self.must_helm("test", "quorate")
-
-    def test_existing_servers_get_a_shard_and_lose_another(self):
-        def shard():
-            ports = [self.redis("--bind", "0.0.0.0", "--requirepass", "theirs").port for _ in range(2)]
-            return "{" + ",".join(f"{GATEWAY}:{port}" for port in ports) + "}"
-
-        self.secret("theirs", {"password": "theirs"})
-        first, second = shard(), shard()
-        self.install(f"existingServers.backends[0]={first},existingServers.passwordSecret=theirs")
-        self.start_writer()
-        for shards in [first, second], [second]:
-            self.upgrade(",".join(f"existingServers.backends[{n}]={one}" for n, one in enumerate(shards)))
-            self.assertEqual(self.copies(), [2] * len(shards))
-            self.check_keys()
-        self.must_helm("test", "quorate")
-
-    def install_with_tls(self, values, port):
-        """Issues what the Certificates ask for, as cert-manager would. Then renews them."""
-        authority, issued = Authority(self.folder), {}
-
-        def issue(wanted):
-            if not (spec := wanted["spec"]).get("isCA"):
-                one = authority.issue(spec["commonName"], spec["dnsNames"])
-                issued[spec["secretName"]] = ssl.PEM_cert_to_DER_cert(read(one.certificate))
-                self.secret(
-                    spec["secretName"],
-                    {"tls.crt": read(one.certificate), "tls.key": read(one.key), "ca.crt": read(one.ca)},
-                )
-
-        def shown_by(pod):
-            with connect(f"{self.nodes.pods[pod].address}:{port}", tls=self.tls) as client:
-                return client.getpeercert(True)
-
-        certificates = self.api.watch("certificates", issue)
-        self.tls = authority.client(authority.issue())
-        self.tls.check_hostname = False
-        self.install(f"shards=1,tls.enabled=true,tls.clients=required,{values}")
-        for wanted in certificates.values():
-            issue(wanted)
-        for pod, secret in ("quorate-shard-0-0", "quorate-server-tls"), ("quorate-0", "quorate-proxy-tls"):
-            self.wait(lambda: shown_by(pod) == issued[secret], f"the new certificate of {pod}")
-
-    def test_tls_with_redis(self):
-        self.install_with_tls("protocol=redis", 6379)
-        self.start_writer()
+    def test_each_node_is_drained_without_an_error_and_then_all_pods_are_deleted(self):
         sidecars = self.start_sidecars()
-        self.upgrade(f"shards=2,{ROLL}")
-        self.check_keys()
-        self.check_sidecars(sidecars)
-        self.must_helm("test", "quorate")
+        for node in self.lab.nodes:
+            # The pods of the application stay, because a writer runs in one of them.
+            selector = "--pod-selector=app.kubernetes.io/name=quorate"
+            self.must_kubectl("drain", node, selector, "--delete-emptydir-data", "--timeout=20m")
+            self.check_releases(stopped_proxies=3)
+            self.must_kubectl("uncordon", node)
+        self.assertEqual(self.pool()["failovers"]["count"], 0)
+        self.await_all_well(*PROXIES, *sidecars)
 
-    def test_tls_and_a_password_with_memcached(self):
-        self.install_with_tls("protocol=memcached,auth.enabled=true", 11211)
-        login = b"default " + self.password()
-        self.assertNotEqual(self.ask_memcached(b"get k"), b"END\r\n")
-        self.assertEqual(self.ask_memcached(b"set login 0 0 %d\r\n%s" % (len(login), login), b"get k"), b"END\r\n")
+        for one in self.releases:
+            one.must_kubectl("delete", "pods", "--selector=app.kubernetes.io/name=quorate", "--wait=false")
+        self.check_releases(allows_errors=True)
+        self.quorum.await_all_well()
 
-    def test_another_pod_reaches_only_the_port_of_the_clients(self):
-        self.install("shards=1")
-        self.api.create(
-            {
-                "kind": "Pod",
-                "metadata": {"name": "other"},
-                "spec": {"containers": [{"name": "other", "image": "your-application"}]},
-            }
-        )
-        self.wait(lambda: "other" in self.nodes.pods and self.nodes.pods["other"].is_ready, "the pod")
-        codes = [
-            run(
-                *self.nodes.pods["other"].in_network,
-                "timeout",
-                "5",
-                "bash",
-                "-c",
-                f": < /dev/tcp/{self.nodes.pods[pod].address}/{port}",
-            ).returncode
-            for pod, port in (
-                ("quorate-0", 6379),
-                ("quorate-0", 7400),
-                ("quorate-0", 9180),
-                ("quorate-shard-0-0", 6379),
-            )
-        ]
-        self.assertEqual(codes, [0, 124, 124, 124])
+    def test_the_keys_survive_a_power_failure_of_one_node_and_then_of_all(self):
+        self.cut_power(self.named("pods")[self.primary()]["spec"]["nodeName"])
+        for one in self.releases:
+            one.check_keys(allows_errors=True)
+        self.restore_nodes()
+        self.check_releases(allows_errors=True)
+        self.assertEqual(self.copies(), [2])
 
-    def test_the_manifest_without_helm_founds_a_cluster_that_a_pod_with_a_new_volume_joins(self):
-        self.secret("quorate", {"secret": "s" * 32})
-        text = read(FOLDER, "cluster.yaml")
-        for number in range(3):
-            server = self.redis("--bind", "0.0.0.0", "--protected-mode", "no")
-            text = text.replace(f"redis-{number}.redis:6379", f"{GATEWAY}:{server.port}")
-        for one in manifests(text):
-            self.api.create(one)
-        self.await_pods()
-        self.crash("quorate-2", loses_volumes=True)
-        self.wait(lambda: self.voters() == 3, "three voters")
-        self.await_all_well()
+        self.cut_power(*self.lab.nodes)
+        self.restore_nodes()
+        self.check_releases(allows_errors=True)
+        self.assertEqual(self.copies(), [2])
 
 
 if __name__ == "__main__":

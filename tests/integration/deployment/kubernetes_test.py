@@ -1,26 +1,22 @@
-"""The chart and the manifests of conf/kubernetes. charts.py tells what is real in these tests.
-kubernetes_soak.py runs the other variants of the chart, and failures."""
+"""The chart and the manifests of conf/kubernetes, without pods. The files kubernetes_*soak.py run them."""
 
 import base64
-import operator
 import os
 import re
 
 import yaml
 
-from deployment.charts import CHART, FOLDER, ChartTest, manifests
+from deployment.charts import CHART, FOLDER, LOGIN_KEYS, ChartTest, manifests
 from deployment.control_plane import NAMESPACE, ControlPlane, has_labels
 from deployment.packages import read
-from harness import QUORATE, SOURCE, main, run, slow
+from harness import QUORATE, SOURCE, main, slow
 from harness.certificates import Authority
-from harness.resp import Resp
 
 SCHEDULING = (
     "{0}.tolerations[0].operator=Exists,{0}.nodeSelector.disk=fast,{0}.persistence.storageClass=fast,"
     "{0}.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].weight=1,"
     "{0}.podLabels.team=shop,{0}.resources.limits.cpu=2"
 )
-LOGIN_KEYS = "server-password", "sidecar-user", "sidecar-password"
 VARIANTS = [
     "shards=1,consistency=none,auth.enabled=false,servers.persistence.enabled=false,networkPolicy.enabled=false",
     "consistency=async,replicasPerShard=2,proxies.count=5,pool.rule[0].prefix=a:,pool.rule[0].consistency=all",
@@ -162,101 +158,6 @@ class Manifests(ChartTest):
         (service,) = specs("Service", monitor["selector"]["matchLabels"])
         self.assertIn({"name": monitor["endpoints"][0]["port"], "port": 9180}, service["ports"])
         self.assertEqual(specs("PrometheusRule"), manifests(read(CHART, "files/alerts.yml")))
-
-
-class LifeCycle(ChartTest):
-    @slow
-    def test_a_release_gets_a_shard_and_new_pods_under_load_and_keeps_every_key(self):
-        self.start_kubernetes()
-        self.install("shards=2")
-        self.assertEqual([shard["copies"] for shard in self.pool()["shards"]], [2, 2])
-        for prefix, count in ("quorate", 3), ("quorate-shard-0", 2), ("quorate-shard-1", 2):
-            self.assertEqual(
-                len({self.nodes.pod_objects[f"{prefix}-{n}"]["spec"]["nodeName"] for n in range(count)}), count
-            )
-        self.assertIn("NOAUTH", run("redis-cli", "-h", self.nodes.pods["quorate-0"].address, "GET", "k").stdout)
-        self.start_writer()
-        sidecars = self.start_sidecars()
-        self.assertNotEqual(
-            self.quorate("pool", "set", "--consistency", "async", "--yes", pod=sidecars[0]).returncode, 0
-        )
-
-        agent = self.nodes.pods["quorate-shard-0-0"].containers[-1]
-        done = agent.exec("quorate", "backend", "eject", agent.env["QUORATE_SERVER"], "--yes")
-        self.assertIn("agent has the role drain", done.stderr)
-        self.api.patch("secrets/quorate-agent", {"stringData": {"token": os.urandom(16).hex()}})  # for the drains below
-
-        self.nodes.renews_files = False  # a kubelet takes up to a minute
-        self.upgrade("shards=3")
-        self.assertGreater(self.pool()["last_migration"]["keys_copied"], 50)
-        self.check_keys()
-        self.nodes.renews_files = True
-        self.await_all_well()
-
-        first = {pod for name, pod in self.nodes.pods.items() if name.startswith("quorate") and pod.is_ready}
-        self.upgrade("servers.maxMemoryMiB=600")
-        self.check_keys()
-        self.assertEqual(self.pool()["failovers"]["count"], 0)
-
-        self.upgrade("proxies.workers=1", "--wait")
-        self.check_keys(allows_errors=True)  # a proxy that stops closes its connections
-        self.assertEqual((len(first), first & set(self.nodes.pods.values())), (9, set()))
-        self.check_sidecars(sidecars)
-        self.must_helm("test", "quorate")
-
-    @slow
-    def test_the_secrets_rotate_under_load_and_a_credential_is_expelled_without_a_restart(self):
-        def secret():
-            return {
-                key: one.decode() for key, one in self.nodes.files_of({"secret": {"name": "quorate-cluster"}}).items()
-            }
-
-        def put(first, second, readers):
-            def loads():
-                return [len(re.findall("has loaded|renewed", self.nodes.log(one))) for one in readers]
-
-            before, keys = loads(), first | {f"second-{key}": value for key, value in second.items()}
-            self.api.patch("secrets/quorate-cluster", {"stringData": keys})
-            self.wait(lambda: all(map(operator.gt, loads(), before)), "the new files")
-            self.check_keys()
-            self.check_sidecars(sidecars)
-
-        def log_in(user, password):
-            client = self.enterContext(Resp(f"{self.nodes.pods['quorate-shard-0-0'].address}:6379"))
-            return client, client.ask("AUTH", user, password)
-
-        def observers():
-            return [one for one in self.status()["fleet"]["proxies"] if one["name"].startswith("application/")]
-
-        self.start_kubernetes()
-        self.install("shards=1")
-        self.start_writer()
-        sidecars = self.start_sidecars()
-        pods = dict(self.nodes.pods)
-        readers = [f"quorate-shard-0-{n}.agent" for n in range(2)] + [f"quorate-{n}.quorate" for n in range(3)]
-        old = {key: secret()[key] for key in (*LOGIN_KEYS, "secret", "observer.application")}
-        new = {key: f"sidecar-{os.urandom(16).hex()}" for key in old}
-        intruder, _ = log_in(old["sidecar-user"], old["sidecar-password"])
-        self.assertIn(b"NOPERM", intruder.ask("CONFIG", "GET", "*"))
-
-        put(old, new, readers)
-        put(new, old, readers + [f"{pod}.quorate" for pod in sidecars])
-        put(new, new, readers)
-        self.assertTrue(intruder.at_end())
-        self.assertIn(b"WRONGPASS", log_in("default", old["server-password"])[1])
-        self.assertNotIn("has been removed", self.nodes.log("quorate-0.quorate"))
-        self.assertEqual([name for name, pod in pods.items() if self.nodes.pods[name] is not pod], [])
-
-        self.upgrade("servers.maxMemoryMiB=600")  # each server restarts, and each becomes a replica
-        self.assertEqual({key: secret()[key] for key in new}, new)
-        self.check_keys()
-        self.check_sidecars(sidecars)
-
-        self.wait(lambda: len(observers()) == 2, "the stats of the sidecars")
-        self.upgrade("sidecar.credentials={shop}")
-        self.wait(lambda: not observers(), "the sidecars to be expelled")
-        self.check_keys()
-        self.assertIs(self.nodes.pods["quorate-0"], pods["quorate-0"])
 
 
 if __name__ == "__main__":
