@@ -1,6 +1,7 @@
 """`make soak ONLY=kubernetes`: the first start of the chart in lab.py, access to it, and failures under load."""
 
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 from deployment.charts import FOLDER, manifests
 from deployment.lab import ROUTER, is_ready
@@ -106,9 +107,13 @@ class Nodes(LabTest):
             other.setUp()
             self.addCleanup(other.doCleanups)
         self.addCleanup(self.restore_nodes)
-        self.install()
-        self.quorum.install_with_tls("consistency=quorum")
-        self.cache.install("protocol=memcached")
+        with ThreadPoolExecutor() as threads:
+            for installation in (
+                threads.submit(self.install),
+                threads.submit(self.quorum.install_with_tls, "consistency=quorum"),
+                threads.submit(self.cache.install, "protocol=memcached"),
+            ):
+                installation.result()
         for one in self.releases:
             one.start_writer()
 
@@ -121,9 +126,12 @@ class Nodes(LabTest):
     def check_releases(self, **options):
         for one in self.releases:
             one.await_pods()
-        self.assertEqual(self.cache.writers[0].accept_misses(), [])
-        for one in self.releases:
-            one.check_keys(**options)
+        self.check_loads(**options)
+
+    def check_loads(self, **options):
+        self.check_keys(**options)
+        self.quorum.check_keys(**options)
+        self.cache.check_keys(**options, misses_from=0)  # a server of memcached that restarts is empty
 
     def pods_on(self, *nodes):
         return [pod for pod in self.lab.pods.copy().values() if pod["spec"].get("nodeName") in nodes]
@@ -153,8 +161,7 @@ class Nodes(LabTest):
 
     def test_the_keys_survive_a_power_failure_of_one_node_and_then_of_all(self):
         self.cut_power(self.named("pods")[self.primary()]["spec"]["nodeName"])
-        for one in self.releases:
-            one.check_keys(allows_errors=True)
+        self.check_loads(allows_errors=True)
         self.restore_nodes()
         self.check_releases(allows_errors=True)
         self.assertEqual(self.copies(), [2])

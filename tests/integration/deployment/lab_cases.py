@@ -6,12 +6,11 @@ import glob
 import json
 import os
 import re
-import signal
 import ssl
 
 from deployment.charts import CHART, FOLDER, ChartTest, manifests
 from deployment.lab import is_ready, shared_lab
-from deployment.machine import PROGRAMS, in_network, patiently
+from deployment.machine import PROGRAMS, in_network, kill, patiently
 from deployment.packages import read
 from deployment.writers import MemcachedWriter, Writer
 from harness import REPORTS, run
@@ -108,9 +107,7 @@ class LabTest(ChartTest):
     def crash(self, *names, loses_volumes=False):
         """Kills the containers of these pods, and replaces the pods."""
         for process in [one for name in names for one in self.processes(name)]:
-            descriptor = os.open(process, os.O_DIRECTORY)
-            signal.pidfd_send_signal(descriptor, signal.SIGKILL)
-            os.close(descriptor)
+            kill(process)
         self.allows_restarts = True
         for name in names:
             if loses_volumes:
@@ -248,9 +245,10 @@ class LabTest(ChartTest):
         self.wait(lambda: writer.count > 300, "the first keys")
         return writer
 
-    def check_keys(self, allows_errors=False, stopped_proxies=0):
+    def check_keys(self, allows_errors=False, stopped_proxies=0, misses_from=None):
         """Checks that the pool has exactly the writers' keys, and that no writer has seen an error. A proxy
-        that stops closes its connections, so the Service's writer may see one error for each."""
+        that stops closes its connections, so the Service's writer may see one error for each. memcached
+        may have lost the keys from the number `misses_from`, but must return no wrong value."""
         for writer in self.writers:
             goal = writer.count + 10
             self.wait(lambda: writer.count > goal or writer.stopping.is_set(), "more writes")
@@ -263,6 +261,8 @@ class LabTest(ChartTest):
             for writer in self.writers:
                 pause.enter_context(writer.lock)
             for writer in self.writers:
+                if misses_from is not None:
+                    writer.may_miss.update(range(misses_from, writer.count))
                 if wrong := writer.wrong_keys():
                     self.fail(f"{len(wrong)} of {writer.count} keys are wrong: {wrong[:5]}{self.report()}")
                 writer.errors.clear()

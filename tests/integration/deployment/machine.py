@@ -11,6 +11,7 @@ import platform
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 import tarfile
 import tempfile
@@ -37,6 +38,13 @@ cni = {{ bin_dir = "{programs}/engine/usr/lib/cni", conf_dir = "{folder}" }}
 def patiently(condition, what, seconds=600):
     """Works like wait_until(), for what takes many seconds."""
     return wait_until(lambda: condition() or time.sleep(0.5), what, seconds)
+
+
+def kill(process):
+    """`process` is a folder of a machine's /proc, whose number means nothing on the host."""
+    descriptor = os.open(process, os.O_DIRECTORY)
+    signal.pidfd_send_signal(descriptor, signal.SIGKILL)
+    os.close(descriptor)
 
 
 def enter_network(process):

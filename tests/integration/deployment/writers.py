@@ -13,7 +13,7 @@ class Writer(Background):
     def __init__(self, connect, prefix=""):
         super().__init__()
         self.connect, self.prefix, self.count, self.errors = connect, prefix, 0, []
-        self.first = 0  # the keys below it may be lost
+        self.may_miss = set()  # the numbers of the keys that memcached may have lost
         self.lock = threading.Lock()  # its holder stops the writes
         self.start()
 
@@ -42,7 +42,7 @@ class Writer(Background):
 
     def wrong_keys(self):
         """Returns the keys that are lost or have another value, with their replies."""
-        keys, wrong = list(map(self.key, range(self.first, self.count))), []
+        keys, wrong = list(map(self.key, range(self.count))), []
         with self.connect() as client:
             for some in (keys[first : first + 100] for first in range(0, len(keys), 100)):
                 wrong += [(key, value) for key, value in zip(some, self.read(client, some)) if value != key]
@@ -58,13 +58,6 @@ class MemcachedWriter(Writer):
         if (reply := client.file.readline()) != b"STORED\r\n":
             raise OSError(reply)
 
-    def accept_misses(self):
-        """A server of memcached that restarts is empty. Returns the keys that have a wrong value."""
-        with self.lock:
-            wrong = [(key, value) for key, value in self.wrong_keys() if value != b"END\r\n"]
-            self.first = self.count
-        return wrong
-
     def write(self, client, key):
         self.store(client, key, key)
 
@@ -73,4 +66,5 @@ class MemcachedWriter(Writer):
         found = {}
         while (line := client.file.readline()).startswith(b"VALUE "):
             found[line.split()[1]] = client.file.readline().rstrip()
-        return [found.get(key, line) for key in keys]
+        is_miss = line == b"END\r\n"
+        return [found.get(key, key if is_miss and int(key) in self.may_miss else line) for key in keys]
