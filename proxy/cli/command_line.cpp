@@ -123,7 +123,10 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
     const int code = app.exit(error, std::cout, std::cerr);
     return code == 0 ? kExitOk : kExitUsage;
   }
-  return result;
+  // A script must not take a part of the output for all of it.
+  if (result != kExitOk || std::cout.flush()) return result;
+  std::cerr << "quorate: cannot write to standard output\n";
+  return kExitFailed;
 }
 
 }  // namespace quorate::cli

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <cstdlib>
+#include <string_view>
 
 #include "proxy/config/parser/diagnostic.h"
 
@@ -16,6 +17,11 @@ enum class OutputForm : uint8_t {
   kLines,  ///< a pipe: one line each, fields separated by a tab
   kJson,
 };
+
+/// In place of a file, this name means standard input or standard output.
+inline constexpr std::string_view kStandardStream = "-";
+inline constexpr std::string_view kNotToTerminal =
+    "standard output is a terminal: redirect it to a file, and use no -t with kubectl or docker";
 
 inline bool is_terminal(int descriptor) { return ::isatty(descriptor) != 0; }
 

@@ -5,6 +5,8 @@
 #include <sstream>
 
 #include "proxy/admin/command_replies.h"
+#include "proxy/admin/token.h"
+#include "proxy/cli/admin_access.h"
 #include "proxy/cli/table.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/control/apply/reload_lines.h"
@@ -90,6 +92,20 @@ int run_unpause(const UnpauseOptions& options, std::ostream& out, std::ostream& 
     return kExitFailed;
   }
   out << answer.text;
+  return kExitOk;
+}
+
+int run_token(const std::string& admin, std::ostream& out, std::ostream& err) {
+  const std::string one = answering_admin(admin, /*needs_token=*/true);
+  // The file may be that of a proxy that has ended.
+  const AdminAnswer answer = admin_get_with_token(one, "/api/v1/limits");
+  if (!answer.is_ok()) return report_answer(answer, err);
+  const auto token = admin::read_token(parse_admin(one).value().port);
+  if (!token.ok() || !has_token_of(one)) {
+    err << "quorate: only the user of the proxy at " << one << " has its token, on that host\n";
+    return kExitFailed;
+  }
+  out << token.value() << "\n";
   return kExitOk;
 }
 

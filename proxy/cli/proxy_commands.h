@@ -47,6 +47,9 @@ struct UnpauseOptions {
 /// paused pool also holds back CLIENT UNPAUSE, as a Redis server does.
 int run_unpause(const UnpauseOptions& options, std::ostream& out, std::ostream& err);
 
+/// `quorate token`: prints the token that the admin page asks for. The proxy must run on this host.
+int run_token(const std::string& admin, std::ostream& out, std::ostream& err);
+
 struct HealthOptions {
   std::string admin = kDefaultAdmin;
   bool live = false;

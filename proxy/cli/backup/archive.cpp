@@ -18,7 +18,9 @@
 #include "consensus/base/assert.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/record_parser.h"
+#include "proxy/cli/backup/standard_streams.h"
 #include "proxy/cli/backup/value_limit.h"
+#include "proxy/cli/output_form.h"
 #include "proxy/common/json_fields.h"
 
 namespace quorate::backup {
@@ -46,8 +48,8 @@ std::string skippable_frame(std::string_view content) {
   return frame.append(content);
 }
 
-size_t zstd_result(size_t result, const File& file) {
-  if (ZSTD_isError(result) != 0) throw Error(file.path() + ": " + ZSTD_getErrorName(result));
+size_t zstd_result(size_t result, const std::string& name) {
+  if (ZSTD_isError(result) != 0) throw Error(name + ": " + ZSTD_getErrorName(result));
   return result;
 }
 
@@ -79,34 +81,34 @@ std::string Checksum::frame() {
   return skippable_frame(std::string(digest.begin(), digest.end()));
 }
 
-ArchiveWriter::ArchiveWriter(const std::string& path, const Label& label)
-    : file_(path, File::Mode::kNew),
+ArchiveWriter::ArchiveWriter(const std::string& path, const Label& label,
+                             const RetryPolicy& retry_policy)
+    : retry_policy_(retry_policy),
       zstd_(ZSTD_createCCtx(), ZSTD_freeCCtx),
       buffer_(kPieceBytes, '\0') {
   ASSERT(zstd_ != nullptr);
-  zstd_result(ZSTD_CCtx_setParameter(zstd_.get(), ZSTD_c_checksumFlag, 1), file_);
+  if (path != cli::kStandardStream) file_.emplace(path, File::Mode::kNew);
+  zstd_result(ZSTD_CCtx_setParameter(zstd_.get(), ZSTD_c_checksumFlag, 1), "zstd");
   std::string lines = fmt::format("{} {} {} {} {}\n", kArchiveName, format_for(label),
                                   label.protocol, label.pool, label.began_ms);
   if (label.policies) lines += common::write_json(*label.policies) + "\n";
   put(skippable_frame(lines));
 }
 
-const std::string& ArchiveWriter::finish() {
+std::string ArchiveWriter::finish() {
   compress({}, ZSTD_e_end);
-  file_.append(checksum_.frame());
-  return file_.sync();
-}
-
-uint64_t ArchiveWriter::publish() {
-  file_.publish();
-  return file_.size();
+  write(checksum_.frame());
+  if (file_) return file_->sync();
+  sync_standard_output();
+  return {};
 }
 
 void ArchiveWriter::compress(std::string_view bytes, ZSTD_EndDirective directive) {
   ZSTD_inBuffer in{bytes.data(), bytes.size(), 0};
   for (bool is_done = false; !is_done;) {
     ZSTD_outBuffer out{buffer_.data(), buffer_.size(), 0};
-    const size_t held = zstd_result(ZSTD_compressStream2(zstd_.get(), &out, &in, directive), file_);
+    const size_t held =
+        zstd_result(ZSTD_compressStream2(zstd_.get(), &out, &in, directive), "zstd");
     put({buffer_.data(), out.pos});
     is_done = directive == ZSTD_e_end ? held == 0 : in.pos == in.size;
   }
@@ -114,18 +116,27 @@ void ArchiveWriter::compress(std::string_view bytes, ZSTD_EndDirective directive
 
 void ArchiveWriter::put(std::string_view bytes) {
   checksum_.add(bytes);
-  file_.append(bytes);
+  write(bytes);
+}
+
+void ArchiveWriter::write(std::string_view bytes) {
+  file_ ? file_->append(bytes) : write_standard_output(bytes, retry_policy_);
+  size_ += bytes.size();
 }
 
 ArchiveReader::ArchiveReader(const std::string& path, const RetryPolicy& retry_policy)
-    : file_(path, File::Mode::kRead), zstd_(ZSTD_createDCtx(), ZSTD_freeDCtx) {
+    : name_(path == cli::kStandardStream ? "standard input" : path),
+      file_(path == cli::kStandardStream ? File(scratch_path(), File::Mode::kScratch)
+                                         : File(path, File::Mode::kRead)),
+      zstd_(ZSTD_createDCtx(), ZSTD_freeDCtx) {
   constexpr size_t kLongestLabel = size_t{1} << 20;
   ASSERT(zstd_ != nullptr);
+  if (path == cli::kStandardStream) copy_standard_input(file_, retry_policy);
   std::istringstream words(file_.read(kFrameHeadBytes, kLongestLabel));
   std::string name;
   int format = 0;
   words >> name >> format >> label_.protocol >> label_.pool >> label_.began_ms;
-  if (name != kArchiveName) throw Error(path + " is not a backup of quorate");
+  if (name != kArchiveName) throw Error(name_ + " is not a backup of quorate");
   const uint64_t end = file_.size() - std::min(file_.size(), kFrameHeadBytes + kDigestBytes);
   Checksum checksum;
   for (uint64_t offset = 0; offset < end; offset += kPieceBytes) {
@@ -133,7 +144,7 @@ ArchiveReader::ArchiveReader(const std::string& path, const RetryPolicy& retry_p
     checksum.add(file_.read(offset, std::min<uint64_t>(kPieceBytes, end - offset)));
   }
   if (file_.read(end, kPieceBytes) != checksum.frame()) {
-    throw Error(path + " is truncated or damaged: its checksum is wrong");
+    throw Error(name_ + " is truncated or damaged: its checksum is wrong");
   }
   if (std::string line; (format == kRawFormat || format == kRawHashesFormat) &&
                         std::getline(words >> std::ws, line)) {
@@ -142,7 +153,7 @@ ArchiveReader::ArchiveReader(const std::string& path, const RetryPolicy& retry_p
   }
   if ((format != kPlainFormat && !label_.policies) ||
       (label_.protocol != "redis" && label_.protocol != "memcached")) {
-    throw Error(path + " needs a newer release of quorate");
+    throw Error(name_ + " needs a newer release of quorate");
   }
 }
 
@@ -154,7 +165,7 @@ Input ArchiveReader::commands() {
   if (!label_.policies) return input;
   if (label_.protocol == "memcached" ? input.line() != "QUORATE RAW"
                                      : input.command(2) != Words{"QUORATE", "RAW"}) {
-    throw Error(file_.path() + " does not begin with QUORATE RAW");
+    throw Error(name_ + " does not begin with QUORATE RAW");
   }
   return input;
 }
@@ -167,12 +178,12 @@ bool ArchiveReader::decompress(std::string& out) {
     if (unread_.pos == unread_.size) {
       // The file ends with a skippable frame, so all output has come when all input is taken.
       piece_ = file_.read(offset_, kPieceBytes);
-      if (piece_.empty() && is_inside_frame_) throw Error(file_.path() + " is truncated");
+      if (piece_.empty() && is_inside_frame_) throw Error(name_ + " is truncated");
       if (piece_.empty()) break;
       offset_ += piece_.size();
       unread_ = {piece_.data(), piece_.size(), 0};
     }
-    is_inside_frame_ = zstd_result(ZSTD_decompressStream(zstd_.get(), &room, &unread_), file_) != 0;
+    is_inside_frame_ = zstd_result(ZSTD_decompressStream(zstd_.get(), &room, &unread_), name_) != 0;
   }
   out.resize(before + room.pos);
   return room.pos != 0;

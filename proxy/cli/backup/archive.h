@@ -42,21 +42,28 @@ class Checksum {
   std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> state_;
 };
 
-/// Unless publish() succeeds, the writer leaves no file, and an older file stays as it was.
+/// Unless publish() succeeds, the writer leaves no file, and an older file stays as it was. The
+/// path
+/// "-" is standard output, which no reader accepts before finish().
 class ArchiveWriter {
  public:
-  ArchiveWriter(const std::string& path, const Label& label);
+  /// REQUIRES: `retry_policy` outlives the writer.
+  ArchiveWriter(const std::string& path, const Label& label, const RetryPolicy& retry_policy);
   void append(std::string_view commands) { compress(commands, ZSTD_e_continue); }
-  /// Completes the file on the disk. Returns its temporary name.
-  const std::string& finish();
-  /// Gives the finished file its name. Returns its size.
-  uint64_t publish();
+  /// Completes the file on the disk. Returns its temporary name, or "" for standard output.
+  std::string finish();
+  /// Gives the finished file its name. REQUIRES: it is not standard output.
+  void publish(const std::string& path) { file_->publish(path); }
+  uint64_t size() const { return size_; }
 
  private:
   void compress(std::string_view bytes, ZSTD_EndDirective directive);
   void put(std::string_view bytes);
+  void write(std::string_view bytes);
 
-  File file_;
+  const RetryPolicy& retry_policy_;
+  std::optional<File> file_;  // nullopt for standard output
+  uint64_t size_ = 0;
   Checksum checksum_;
   std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> zstd_;
   std::string buffer_;
@@ -64,8 +71,11 @@ class ArchiveWriter {
 
 class ArchiveReader {
  public:
-  /// Reads the whole file, and throws unless its checksum is right.
+  /// Reads the whole file, and throws unless its checksum is right. The path "-" is standard input,
+  /// which is copied into a scratch file.
   ArchiveReader(const std::string& path, const RetryPolicy& retry_policy);
+  /// Returns the path, or "standard input".
+  const std::string& name() const { return name_; }
   const Label& label() const { return label_; }
   /// Returns the commands from their start, without QUORATE RAW. An earlier result must not be used
   /// any more.
@@ -74,6 +84,7 @@ class ArchiveReader {
  private:
   bool decompress(std::string& out);
 
+  std::string name_;
   File file_;
   Label label_;
   std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> zstd_;

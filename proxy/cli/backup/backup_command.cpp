@@ -21,6 +21,8 @@
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
+#include "proxy/cli/backup/standard_streams.h"
+#include "proxy/cli/output_form.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {
@@ -34,7 +36,7 @@ class Backup {
         progress_(command.progress),
         retry_policy_(command.retry_policy),
         pool_(open_pool(options_, retry_policy_)) {
-    require_replaceable(options_.file, pool_);
+    if (!is_streamed()) require_replaceable(options_.file, pool_);
     // Without QUORATE RAW, the read of a key that has just gone would take a lease. And the pool
     // would have to decode a hash of any size.
     pool_.endpoint.is_raw = saves_stored_values() || !pool_.policies.lease_prefixes.empty() ||
@@ -51,17 +53,20 @@ class Backup {
     const PoolAccess after = find_pool(options_);
     require_same_ring(pool_, after);
     require_same_policies(pool_, after);
-    require_replaceable(options_.file, after);
-    const uint64_t count = read_back(archive_->finish());
+    if (!is_streamed()) require_replaceable(options_.file, after);
     // A mistyped pattern must not replace a good backup with an empty one.
-    if (count == 0 && options_.pattern.glob)
+    if (saved_ == 0 && options_.pattern.glob)
       throw Error("pool " + pool_.name + " has no keys" + options_.pattern.suffix());
-    const uint64_t bytes = archive_->publish();
+    // Only now a stream gets its checksum, so a restore refuses the stream of a failed backup.
+    const std::string unpublished = archive_->finish();
+    const uint64_t count = is_streamed() ? saved_ : read_back(unpublished);
+    const std::string path = is_streamed() ? "standard output" : options_.file;
+    if (!is_streamed()) archive_->publish(path);
     std::string report = fmt::format(
         "saved {} of pool {} in {} ({:.1f} MiB)\neach key is as it was at a moment between {} and "
         "{}\n",
-        keys_text(count) + options_.pattern.suffix(), pool_.name, options_.file,
-        static_cast<double>(bytes) / (1 << 20), base::format_date_ms(began_ms_),
+        keys_text(count) + options_.pattern.suffix(), pool_.name, path,
+        static_cast<double>(archive_->size()) / (1 << 20), base::format_date_ms(began_ms_),
         base::format_date_ms(ended_ms + 999));
     for (const auto& [why, left_out] : left_out_) {
       report += fmt::format("left out: {} {}\n", keys_text(left_out), why);
@@ -73,20 +78,26 @@ class Backup {
       report += fmt::format("the file has the plaintext of {} under encrypt_prefixes\n",
                             keys_text(plaintext_));
     }
-    return report + "verified the file: it has these keys, and its checksum is right\n";
+    return report + (is_streamed()
+                         ? "the output is not verified; quorate restore --dry-run does that\n"
+                         : "verified the file: it has these keys, and its checksum is right\n");
   }
 
  private:
   bool saves_stored_values() const { return !pool_.policies.encrypt.empty(); }
 
-  /// Discards all that was saved.
+  bool is_streamed() const { return options_.file == cli::kStandardStream; }
+  std::string listing_path() const { return is_streamed() ? scratch_path() : options_.file; }
+
+  /// Discards all that was saved. A stream keeps it, and a restore takes the later value of a key.
   void begin_archive() {
-    Label label{pool_.protocol, pool_.name, began_ms_};
-    if (saves_stored_values()) label.policies = pool_.policies;
-    archive_.emplace(options_.file, label);
-    if (saves_stored_values()) archive_->append(keys::raw_command(pool_.endpoint));
     saved_ = plaintext_ = 0;
     left_out_.clear();
+    if (archive_ && is_streamed()) return;
+    Label label{pool_.protocol, pool_.name, began_ms_};
+    if (saves_stored_values()) label.policies = pool_.policies;
+    archive_.emplace(options_.file, label, retry_policy_);
+    if (saves_stored_values()) archive_->append(keys::raw_command(pool_.endpoint));
   }
 
   /// Reads the file as a restore does. Returns the number of its different keys.
@@ -175,7 +186,7 @@ class Backup {
         listing->add(types[i]);
       }
     };
-    keyspace.scan_with_types(0, on_page, [&] { listing.emplace(options_.file); });
+    keyspace.scan_with_types(0, on_page, [&] { listing.emplace(listing_path()); });
     if (!listing) return busy->finish(sink_for(0));
     std::swap(busy, idle);  // the next begin() discards the unfinished page
     begin_archive();
@@ -233,7 +244,7 @@ class Backup {
   void save_items() {
     require_own_listener(pool_);
     ItemStore store(pool_.endpoint, retry_policy_);
-    KeyList listing(options_.file);
+    KeyList listing(listing_path());
     store.list(
         [&](const std::string& key) {
           if (options_.pattern.matches(key)) listing.add(key);
@@ -274,9 +285,13 @@ int run_backup(const Options& options, std::ostream& out, std::ostream& err) {
   std::signal(SIGXFSZ, SIG_IGN);  // so that a write fails, and the partial file is removed
   run.aftermath = "no backup was written";
   return run.attempt([&] {
+    const bool is_streamed = options.file == cli::kStandardStream;
+    if (is_streamed && cli::is_terminal(STDOUT_FILENO))
+      throw Error(std::string(cli::kNotToTerminal), kExitUsage);
+    if (is_streamed) run.aftermath = "the output is not a complete backup; discard it";
     const std::string report = Backup(run).run();
     run.progress.clear();
-    out << report;
+    (is_streamed ? err : out) << report;
     return kExitOk;
   });
 }

@@ -17,7 +17,7 @@ namespace quorate::backup {
 
 File::File(std::string path, Mode mode) : path_(std::move(path)) {
   struct stat facts {};
-  if (::stat(path_.c_str(), &facts) == 0 && !S_ISREG(facts.st_mode)) {
+  if (mode != Mode::kScratch && ::stat(path_.c_str(), &facts) == 0 && !S_ISREG(facts.st_mode)) {
     throw Error(path_ + " is not a regular file");
   }
   if (mode == Mode::kRead) {
@@ -66,7 +66,8 @@ const std::string& File::sync() {
   return temporary_;
 }
 
-void File::publish() {
+void File::publish(const std::string& path) {
+  path_ = path;
   if (std::rename(temporary_.c_str(), path_.c_str()) != 0) fail();
   temporary_.clear();
   // The file is complete in any case, and some file systems cannot sync a folder.

@@ -29,8 +29,8 @@ class File {
   void truncate() { size_ = 0; }
   /// Makes the content durable, and drops it from the page cache. Returns the temporary name.
   const std::string& sync();
-  /// Gives the file its name. REQUIRES: sync() has followed the last append().
-  void publish();
+  /// Renames the file to `path`. REQUIRES: sync() has followed the last append().
+  void publish(const std::string& path);
 
  private:
   [[noreturn]] void fail() const;

@@ -194,7 +194,7 @@ class Restore {
   std::string examine() {
     const Label& label = archive_.label();
     if (label.protocol != pool_.protocol) {
-      throw Error(fmt::format("{} has keys of {}, but pool {} speaks {}", options_.file,
+      throw Error(fmt::format("{} has keys of {}, but pool {} speaks {}", archive_.name(),
                               label.protocol, pool_.name, pool_.protocol));
     }
     if (pool_.endpoint.is_memcached && options_.database) {
@@ -205,10 +205,10 @@ class Restore {
     const std::string matching = options_.pattern.suffix();
     if (outcomes_.empty() && (options_.database || options_.pattern.glob)) {
       throw Error(
-          fmt::format("{} has no keys{}{}", options_.file, matching,
+          fmt::format("{} has no keys{}{}", archive_.name(), matching,
                       options_.database ? fmt::format(" in database {}", *options_.database) : ""));
     }
-    return fmt::format("{} is intact: {}{} of pool {}, saved {}\n{}", options_.file,
+    return fmt::format("{} is intact: {}{} of pool {}, saved {}\n{}", archive_.name(),
                        keys_text(outcomes_.size()), matching, printable(label.pool),
                        base::format_date_ms(label.began_ms),
                        options_.is_dry_run ? leased_report() : "");
@@ -313,7 +313,7 @@ class Restore {
     const auto id = codec::key_id_of(value);
     if (id ? !policies.of(key).encrypt : !policies.of(key)) {
       throw Error(fmt::format("{} has {} in its stored form, but the {} of pool {} do not cover it",
-                              options_.file, named_key(key), saved_.of(key).setting(),
+                              archive_.name(), named_key(key), saved_.of(key).setting(),
                               pool_.holder_of(key)));
     }
     // With an id that its own pool lacked, the value is damaged.
@@ -321,7 +321,7 @@ class Restore {
     if (std::ranges::count(policies.key_ids, *id) != 0) return;
     throw Error(
         fmt::format("{} needs the encryption key {}, which the encrypt_keys of pool {} lacks",
-                    options_.file, to_string(*id), pool_.holder_of(key)));
+                    archive_.name(), to_string(*id), pool_.holder_of(key)));
   }
 
   /// Keeps the pool from decoding a value that only looks like a stored one.
@@ -370,7 +370,7 @@ class Restore {
     throw Error(
         fmt::format("{} has keys in database {}, but pool {} has fewer databases; --database N "
                     "restores one database into the first one",
-                    options_.file, highest, pool_.name));
+                    archive_.name(), highest, pool_.name));
   }
 
   void restore_records() {

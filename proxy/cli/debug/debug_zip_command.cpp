@@ -4,10 +4,13 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <minizip/zip.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <csignal>
+#include <cstdint>
 #include <cstring>
 #include <ctime>
 #include <functional>
@@ -20,9 +23,11 @@
 
 #include "consensus/base/result.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/output_form.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/config/load.h"
 #include "proxy/config/print.h"
+#include "proxy/config/substitution.h"
 #include "proxy/exit_code.h"
 #include "proxy/version.h"
 
@@ -53,18 +58,37 @@ bool add_to_zip(zipFile archive, const ZipEntry& entry) {
          zipCloseFileInZip(archive) == ZIP_OK;
 }
 
+/// Returns false, and sets errno, if it fails.
+bool fill_zip(const std::string& path, const std::vector<ZipEntry>& entries) {
+  zipFile archive = zipOpen64(path.c_str(), APPEND_STATUS_CREATE);
+  if (archive == nullptr) return false;
+  const bool has_all = std::ranges::all_of(
+      entries, [archive](const ZipEntry& entry) { return add_to_zip(archive, entry); });
+  return zipClose(archive, nullptr) == ZIP_OK && has_all;
+}
+
+/// Returns an error message, or "" on success. minizip seeks in its file, and a pipe cannot do
+/// that.
+std::string print_zip(const std::vector<ZipEntry>& entries, std::ostream& out) {
+  const int memory = ::memfd_create("zip", MFD_CLOEXEC);
+  if (memory < 0) return std::strerror(errno);
+  const std::string path = fmt::format("/proc/self/fd/{}", memory);
+  const DebugText bytes = fill_zip(path, entries)
+                              ? config::read_file(path, SIZE_MAX)
+                              : DebugText(base::Failure{std::string(std::strerror(errno))});
+  ::close(memory);
+  if (!bytes.ok()) return bytes.error();
+  std::signal(SIGPIPE, SIG_IGN);
+  return out << bytes.value() << std::flush ? "" : std::strerror(errno);
+}
+
 /// Returns an error message, or "" on success. Creates a file that only its owner can read, and
 /// never replaces one.
 std::string write_zip(const std::string& path, const std::vector<ZipEntry>& entries) {
   const int created = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (created < 0) return std::strerror(errno);
   ::close(created);
-  zipFile archive = zipOpen64(path.c_str(), APPEND_STATUS_CREATE);
-  if (archive != nullptr) {
-    const bool has_all = std::ranges::all_of(
-        entries, [archive](const ZipEntry& entry) { return add_to_zip(archive, entry); });
-    if (zipClose(archive, nullptr) == ZIP_OK && has_all) return {};
-  }
+  if (fill_zip(path, entries)) return {};
   std::string why = std::strerror(errno);
   ::unlink(path.c_str());
   return why;
@@ -123,6 +147,11 @@ std::string settings_in_file(const std::string& file) {
 }  // namespace
 
 int run_debug_zip(const DebugZipOptions& options, std::ostream& out, std::ostream& err) {
+  const bool is_streamed = options.file == kStandardStream;
+  if (is_streamed && is_terminal(STDOUT_FILENO)) {
+    err << "quorate: " << kNotToTerminal << "\n";
+    return kExitUsage;
+  }
   const std::tm now = fmt::gmtime(std::time(nullptr));
   const std::string folder = fmt::format("quorate-debug-{:%Y%m%dT%H%M%SZ}", now);
   // The parts are asked for together, so that a frozen proxy costs one timeout.
@@ -155,11 +184,13 @@ int run_debug_zip(const DebugZipOptions& options, std::ostream& out, std::ostrea
   }
   entries.insert(entries.begin(), {folder + "/README.txt", std::move(index)});
   const std::string file = options.file.empty() ? folder + ".zip" : options.file;
-  if (const std::string why = write_zip(file, entries); !why.empty()) {
-    err << "quorate: cannot write " << file << ": " << why << "\n";
+  const std::string why = is_streamed ? print_zip(entries, out) : write_zip(file, entries);
+  if (!why.empty()) {
+    err << "quorate: cannot write " << (is_streamed ? "to standard output" : file) << ": " << why
+        << "\n";
     return kExitFailed;
   }
-  out << file << "\n";
+  if (!is_streamed) out << file << "\n";
   err << "collected " << asked.size() - missing << " of " << asked.size() << " parts\n";
   return missing == 0 ? kExitOk : kExitFailed;
 }

@@ -15,7 +15,7 @@ namespace quorate::cli {
 
 struct DebugZipOptions {
   std::string admin = kDefaultAdmin;
-  std::string file;         ///< empty for a name with the time
+  std::string file;         ///< empty for a name with the time; "-" for `out`
   std::string config_file;  ///< is read only if the proxy does not give its configuration
   base::Duration timeout = std::chrono::seconds(10);
 };

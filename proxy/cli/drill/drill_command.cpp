@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <iostream>
 #include <memory>
@@ -131,6 +132,14 @@ std::string apply_options(const DrillOptions& options, drill::Scenario& scenario
   return parse.problem;
 }
 
+base::Result<std::string, std::string> read_standard_input() {
+  std::string text;
+  for (char next = 0; std::cin.get(next); text += next) {
+    if (text.size() == config::kLargestDocument) return base::Failure{std::string("too large")};
+  }
+  return text;
+}
+
 /// One command from its options to its exit code. Each stage returns kExitOk to go on.
 class DrillCall {
  public:
@@ -152,6 +161,12 @@ class DrillCall {
   }
 
   int read() {
+    const std::array printed{options_.junit_file == kStandardStream,
+                             options_.markdown_file == kStandardStream, options_.output == "json"};
+    if (std::ranges::count(printed, true) > 1) {
+      return fail(kExitUsage,
+                  "only one of --junit -, --markdown - and --output json can have standard output");
+    }
     if (options_.verb == "run") {
       if (const int code = read_drill_file()) return code;
     } else if (options_.verb == "repeat") {
@@ -164,7 +179,9 @@ class DrillCall {
   }
 
   int read_drill_file() {
-    const auto text = config::read_file(options_.file, config::kLargestDocument);
+    const auto text = options_.file == kStandardStream
+                          ? read_standard_input()
+                          : config::read_file(options_.file, config::kLargestDocument);
     if (!text.ok()) return fail(kExitConfiguration, options_.file + ": " + text.error());
     auto scenario = read_scenario(text.value(), options_.file);
     if (!scenario.ok()) {
@@ -229,7 +246,7 @@ class DrillCall {
     if (is_json && (options_.dry_run || is_refused)) {
       out_ << plan_json(lines, is_refused) << "\n";
     } else {
-      std::ostream& stream = options_.dry_run ? out_ : err_;
+      std::ostream& stream = options_.dry_run && !prints_report(options_) ? out_ : err_;
       for (const std::string& line : lines) stream << config::printable(line) << "\n";
       stream << std::flush;
     }
@@ -279,14 +296,16 @@ class DrillCall {
     const bool is_written =
         write_report_files(options_, outcome.number, outcome.report, files, err_);
     const bool is_json = options_.output == "json";
-    out_ << (is_json ? outcome.report + "\n"
-                     : "\n" + drill::render_text(outcome.report, stdout_has_colour()));
-    std::ostream& stream = is_json ? err_ : out_;
+    const bool is_printed = is_json || prints_report(options_);
+    if (is_printed) out_ << printed_report(options_, outcome.report) << std::flush;
+    std::ostream& stream = is_printed ? err_ : out_;
+    if (!is_json)
+      stream << "\n" + drill::render_text(outcome.report, !is_printed && stdout_has_colour());
     if (!files.empty()) stream << fmt::format("  full report: {}\n", fmt::join(files, "  "));
     if (!options_.endpoint)
       stream << "  to repeat it: quorate drill repeat " << outcome.number << "\n";
-    out_ << std::flush;
-    return outcome.exit_code == kExitOk && !is_written ? kExitFailed : outcome.exit_code;
+    if (!out_.flush()) err_ << "quorate: cannot write to standard output\n";
+    return outcome.exit_code == kExitOk && !(is_written && out_) ? kExitFailed : outcome.exit_code;
   }
 
   const DrillOptions& options_;

@@ -13,6 +13,7 @@
 #include <set>
 
 #include "consensus/base/limits.h"
+#include "proxy/cli/output_form.h"
 #include "proxy/config/substitution.h"
 #include "proxy/drill/report/report.h"
 
@@ -49,6 +50,8 @@ std::set<uint32_t, std::greater<>> report_numbers(const std::string& folder) {
   return numbers;
 }
 
+bool names_file(const std::string& option) { return !option.empty() && option != kStandardStream; }
+
 std::string write_problem(const std::string& path) {
   return fmt::format("cannot write to {}: {}", path, std::strerror(errno));
 }
@@ -56,14 +59,16 @@ std::string write_problem(const std::string& path) {
 }  // namespace
 
 std::optional<std::string> prepare_report_files(const DrillOptions& options) {
-  std::error_code error;
-  std::filesystem::create_directories(options.folder, error);
-  if (error) return fmt::format("--out {}: {}", options.folder, error.message());
-  if (::access(options.folder.c_str(), W_OK) != 0) {
-    return write_problem(options.folder) + "; name another folder with --out";
+  if (options.folder != kStandardStream) {
+    std::error_code error;
+    std::filesystem::create_directories(options.folder, error);
+    if (error) return fmt::format("--out {}: {}", options.folder, error.message());
+    if (::access(options.folder.c_str(), W_OK) != 0) {
+      return write_problem(options.folder) + "; name another folder with --out, or use --out -";
+    }
   }
   for (const std::string& file : {options.junit_file, options.markdown_file}) {
-    if (file.empty() || ::access(file.c_str(), W_OK) == 0) continue;
+    if (!names_file(file) || ::access(file.c_str(), W_OK) == 0) continue;
     const std::filesystem::path folder = std::filesystem::path(file).parent_path() / ".";
     if (errno != ENOENT || ::access(folder.c_str(), W_OK) != 0) return write_problem(file);
   }
@@ -81,12 +86,26 @@ bool write_report_files(const DrillOptions& options, uint64_t number, const std:
     err << "quorate: " << write_problem(path) << "\n";
     succeeded = false;
   };
-  const std::string stem = unused_stem(report_stem(options.folder, number));
-  write(stem + ".html", drill::report_page(report));
-  write(stem + ".json", report);
-  if (!options.junit_file.empty()) write(options.junit_file, drill::render_junit(report));
-  if (!options.markdown_file.empty()) write(options.markdown_file, drill::render_markdown(report));
+  if (options.folder != kStandardStream) {
+    const std::string stem = unused_stem(report_stem(options.folder, number));
+    write(stem + ".html", drill::report_page(report));
+    write(stem + ".json", report);
+  }
+  if (names_file(options.junit_file)) write(options.junit_file, drill::render_junit(report));
+  if (names_file(options.markdown_file))
+    write(options.markdown_file, drill::render_markdown(report));
   return succeeded;
+}
+
+bool prints_report(const DrillOptions& options) {
+  return options.folder == kStandardStream || options.junit_file == kStandardStream ||
+         options.markdown_file == kStandardStream;
+}
+
+std::string printed_report(const DrillOptions& options, const std::string& report) {
+  if (options.junit_file == kStandardStream) return drill::render_junit(report);
+  if (options.markdown_file == kStandardStream) return drill::render_markdown(report);
+  return report + "\n";
 }
 
 uint64_t highest_report_in(const std::string& folder) {

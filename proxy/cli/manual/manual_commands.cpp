@@ -44,7 +44,7 @@ std::vector<CommandGroup> command_groups() {
       {"Recovery",
        {"backup", "restore", "drill", "script", "debug", "backend eject", "pool unpause",
         "pool recover", "pool acknowledge", "pool adopt", "member recover"}},
-      {"Other", {"health", "completion", "version"}},
+      {"Other", {"token", "health", "completion", "version"}},
   };
 }
 

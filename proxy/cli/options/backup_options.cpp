@@ -96,7 +96,9 @@ void add_backup_commands(CLI::App& app, int& result) {
   const auto options = std::make_shared<backup::Options>();
   auto* backup = add_backup_verb(app, "backup", "save every key of a pool, while clients go on",
                                  backup::run_backup, options, result);
-  backup->add_option("file", options->file, "the file to write; replaced only by a complete backup")
+  backup
+      ->add_option("file", options->file,
+                   "the file to write; replaced only by a complete backup;\n- is standard output")
       ->required();
   backup->add_flag("--allow-plaintext", options->allows_plaintext,
                    "also save values under encrypt_prefixes that are not encrypted yet");
@@ -106,7 +108,8 @@ void add_backup_commands(CLI::App& app, int& result) {
 
   auto* restore = add_backup_verb(app, "restore", "check a backup, and write its keys into a pool",
                                   backup::run_restore, options, result);
-  restore->add_option("file", options->file, "a file of `quorate backup`")->required();
+  restore->add_option("file", options->file, "a file of `quorate backup`; - is standard input")
+      ->required();
   restore->add_flag("--replace", options->replaces,
                     "overwrite keys that the pool already has (default: keep them)");
   restore->add_flag("--dry-run", options->is_dry_run, "check the file and write nothing");

@@ -136,6 +136,15 @@ void add_upgrade_command(CLI::App& app, int& result) {
   upgrade->callback([options, &result] { result = run_upgrade(*options, std::cout, std::cerr); });
 }
 
+void add_token_command(CLI::App& app, int& result) {
+  const auto admin = std::make_shared<std::string>(kDefaultAdmin);
+  auto* token = app.add_subcommand("token", "print the token that a proxy's admin page asks for");
+  add_admin_option(*token, *admin);
+  token->footer(
+      "Run it on the proxy's host, as its user or as root. Each start makes a new token.");
+  token->callback([admin, &result] { result = run_token(*admin, std::cout, std::cerr); });
+}
+
 void add_health_command(CLI::App& app, int& result) {
   const auto options = std::make_shared<HealthOptions>();
   auto* health =
@@ -155,6 +164,7 @@ void add_daily_commands(CLI::App& app, int& result) {
   add_unpause_command(*app.get_subcommand("pool"), result);
   add_reload_command(app, result);
   add_upgrade_command(app, result);
+  add_token_command(app, result);
   add_health_command(app, result);
 }
 

@@ -69,9 +69,13 @@ void add_drill_conduct(CLI::App& command, DrillOptions& options) {
   add("--max-errors", "SHARE", options.max_errors, "failed commands, such as 0.1%");
   add("--healthy-within", "TIME", options.healthy_within, "time to recover, such as 60s");
   group = "Report";
-  add("--out", "FOLDER", options.folder, "folder for drill-N.json and drill-N.html (default: .)");
-  add("--junit", "FILE", options.junit_file, "also write JUnit XML to this file");
-  add("--markdown", "FILE", options.markdown_file, "also write Markdown to this file");
+  add("--out", "FOLDER", options.folder,
+      "folder for drill-N.json and drill-N.html (default: .);\n- writes neither, and prints the "
+      "JSON");
+  add("--junit", "FILE", options.junit_file,
+      "also write JUnit XML to this file; - prints it in place of the JSON");
+  add("--markdown", "FILE", options.markdown_file,
+      "also write Markdown to this file; - as for --junit");
 }
 
 void add_drill_fault(CLI::App& command, bool of_backends, DrillOptions& options) {
@@ -137,7 +141,7 @@ void add_drill_commands(CLI::App& app, int& result) {
   }
 
   auto* run = add("run", "run the steps of a drill file");
-  run->add_option("file", options->file, "the drill file (TOML)")->required();
+  run->add_option("file", options->file, "the drill file (TOML); - is standard input")->required();
   add_drill_value(*run, "--endpoint", "URL", options->endpoint,
                   "check a service that is not quorate, such as redis://host:6379")
       ->excludes("--admin");

@@ -29,7 +29,8 @@ void add_debug_command(CLI::App& app, int& result) {
   debug->require_subcommand(1);
   auto* zip = debug->add_subcommand(
       "zip", "write a proxy's state into a zip file, without secrets and keys");
-  zip->add_option("file", options->file, "the new file (default: quorate-debug-TIME.zip)");
+  zip->add_option("file", options->file,
+                  "the new file (default: quorate-debug-TIME.zip);\n- is standard output");
   add_admin_option(*zip, options->admin);
   options->config_file = kDefaultConfigFile;
   zip->add_option("-c,--config", options->config_file,

@@ -86,7 +86,7 @@ class Examples(Test):
             typed = typed[: typed.index(">")] if ">" in typed else typed
             named = [words for words in flags_of if tuple(typed[: len(words)]) == words]
             self.assertEqual((program, len(named)), ("quorate", 1), line)
-            self.assertLessEqual({word for word in typed if word.startswith("-")}, flags_of[named[0]], line)
+            self.assertLessEqual({word for word in typed if re.match("-.", word)}, flags_of[named[0]], line)
             # The parser checks the values before it prints the help, and runs nothing.
             parsed = run(QUORATE, *typed, "--help")
             self.assertEqual((parsed.returncode, parsed.stderr), (0, ""), line)

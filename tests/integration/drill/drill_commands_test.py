@@ -68,6 +68,24 @@ class Alone(DrillCommandTest):
         self.assertFalse(os.path.exists(self.path("ran")))
 
     @slow
+    def test_a_drill_comes_from_standard_input_and_standard_output_gets_only_the_report(self):
+        self.cache()
+        steps = f'[[step]]\nbackend = "{self.first}"\nslow = "1ms"\nfor = "100ms"\n'
+        command = harness.QUORATE, "drill", "run", "-", "--out", "-", *QUICK, *LENIENT, *self.admin
+        before = os.listdir(self.folder)
+
+        def printed(*words):
+            return self.ok(harness.run(*command, *words, stdin=steps, env=self.env, cwd=self.folder))
+
+        self.assertEqual(json.loads(printed())["number"], 1)
+        self.assertEqual(printed("--markdown", "-"), self.drill("show", 2, "-o", "markdown", *self.admin).stdout)
+        ElementTree.fromstring(printed("--junit", "-"))
+        self.assertEqual((printed("--dry-run"), os.listdir(self.folder)), ("", before))
+        self.drill("leader", "--junit", "-", "--markdown", "-", code=2)
+        full = harness.run("sh", "-c", '"$@" > /dev/full', "sh", *command, stdin=steps, env=self.env)
+        self.assertEqual((full.returncode, "cannot write to standard output" in full.stderr), (1, True))
+
+    @slow
     def test_a_drill_reports_is_kept_and_can_be_repeated(self):
         self.cache()
         code, screen = self.on_terminal(

@@ -109,6 +109,20 @@ class Notifications(UpgradeTest):
         raise AssertionError("no thread is named as a worker")
 
 
+class Token(Test):
+    def test_token_prints_only_a_token_that_the_proxy_accepts(self):
+        proxy, _ = self.redis_pool(1)
+
+        def printed(**variables):
+            done = run(QUORATE, "token", "--admin", proxy.admin, env={**self.env, **variables})
+            return done.returncode, done.stdout
+
+        self.assertEqual(printed(), (0, proxy.token() + "\n"))
+        self.assertEqual(printed(XDG_RUNTIME_DIR=self.path("elsewhere")), (1, ""))
+        self.write(f"quorate/admin-{proxy.facts['admin']}.token", "0" * len(proxy.token()))
+        self.assertEqual(printed(), (1, ""))
+
+
 class Health(Test):
     def test_health_tells_a_ready_proxy_from_one_that_only_lives_and_from_none(self):
         proxy, _ = self.redis_pool(1)

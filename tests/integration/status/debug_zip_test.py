@@ -1,7 +1,9 @@
 """`quorate debug zip`."""
 
+import io
 import json
 import os
+import subprocess
 import zipfile
 
 import redis
@@ -37,6 +39,14 @@ class DebugZip(ClusterTest):
         self.assertEqual(os.stat(path).st_mode & 0o777, 0o600)
         with zipfile.ZipFile(path) as archive:
             return done, {os.path.basename(name): archive.read(name).decode() for name in archive.namelist()}
+
+    def test_standard_output_gets_only_the_file(self):
+        proxy, _ = self.redis_pool(1)
+        command = [QUORATE, "debug", "zip", "-", "--admin", proxy.admin]
+        output = subprocess.run(command, env=self.env, capture_output=True, check=True).stdout
+        self.assertEqual((output[:2], output[-22:-18]), (b"PK", b"PK\5\6"))
+        with zipfile.ZipFile(io.BytesIO(output)) as archive:
+            self.assertEqual((archive.testzip(), set(map(os.path.basename, archive.namelist()))), (None, PARTS))
 
     def test_the_file_has_every_part_and_no_secret_and_no_data_of_clients(self):
         server = self.redis("--requirepass", "hush-server")
