@@ -268,6 +268,24 @@ groups:
           summary: 'TLS handshakes of proxy {{ $labels.instance }} keep failing (party: {{ $labels.party }})'
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateHandshakesFail.md
 
+      - alert: QuorateBackupOld
+        # The kube_ metrics come from kube-state-metrics. Until the first success, the age is that of the CronJob.
+        # The Helm chart records the limit, so the alert also fires without these metrics. The default is 26 hours.
+        expr: |
+          time() - (
+              max by (namespace, cronjob) (kube_cronjob_status_last_successful_time)
+              or max by (namespace, cronjob) (kube_cronjob_created)
+              or 0 * max by (namespace, cronjob) (cronjob:quorate_backup_max_age:seconds)
+            ) > (
+              max by (namespace, cronjob) (cronjob:quorate_backup_max_age:seconds)
+              or 26 * 3600 * group by (namespace, cronjob) (kube_cronjob_created{cronjob=~".*quorate.*-backup"})
+            )
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'CronJob {{ $labels.namespace }}/{{ $labels.cronjob }} has no recent backup that has succeeded'
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateBackupOld.md
+
       - alert: QuorateDrillRuns
         expr: max by (job) (quorate_drill_active) == 1
         labels: {severity: info}

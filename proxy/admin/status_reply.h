@@ -371,6 +371,7 @@ struct ClusterReply {
 
   common::OpenEnum<member::Role> role{};
   std::string name{};
+  std::string cluster_id{};  ///< 16 hex digits; a cluster that is founded again has another one
   std::string member{};
   uint64_t id = 0;
   std::string leader{};
@@ -395,11 +396,11 @@ struct ClusterReply {
 
   bool is_alone() const { return role == member::Role::kAlone; }
 
-  JSON_FIELDS(role, only_if(!is_alone(), name), only_if(!is_alone(), member),
-              only_if(!is_alone(), id), only_if(!is_alone(), leader), omit_empty(voter),
-              omit_empty(problem), only_if(!is_alone(), has_leader), omit_empty(stopped),
-              omit_empty(outdated), is_leader, term, generation, applied, behind, epoch,
-              cluster_version, known_cluster_version, omit_empty(version_waits_for),
+  JSON_FIELDS(role, only_if(!is_alone(), name), omit_empty(cluster_id),
+              only_if(!is_alone(), member), only_if(!is_alone(), id), only_if(!is_alone(), leader),
+              omit_empty(voter), omit_empty(problem), only_if(!is_alone(), has_leader),
+              omit_empty(stopped), omit_empty(outdated), is_leader, term, generation, applied,
+              behind, epoch, cluster_version, known_cluster_version, omit_empty(version_waits_for),
               omit_empty(differences), zone, proxies, omit_empty(overloaded_observers))
 };
 

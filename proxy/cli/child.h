@@ -27,12 +27,15 @@ class Child {
   pid_t pid() const { return pid_; }
   /// Returns true until the child has exited.
   bool runs();
+  /// Returns true if runs() has seen the child exit with 0.
+  bool has_succeeded() const { return status_ == 0; }
   void signal(int number);
 
  private:
   explicit Child(pid_t pid) : pid_(pid) {}
 
-  pid_t pid_;  // 0 once the child is reaped
+  pid_t pid_;        // 0 once the child is reaped
+  int status_ = -1;  // of waitpid()
 };
 
 /// Returns the path of this program.

@@ -141,6 +141,43 @@ upgrade:
   # Argo CD and `helm template` cannot do that. There null is true, so set false when no such pod is left.
   hasOldAgents: null
 
+# docs/operating/backup.md is the guide. Set either existingClaim or rclone.path.
+backup:
+  # Creates the CronJob. The Job that restores needs only the store.
+  enabled: false
+  schedule: "0 3 * * *"
+  timeZone: ""  # such as Europe/Berlin; "" = that of the control plane
+  # The number of backups that stay. 0 = all.
+  keep: 7
+  # QuorateBackupOld fires above this age. It needs metrics.prometheusRule and kube-state-metrics.
+  maxAgeHours: 26
+  # A PersistentVolumeClaim that you have created, so that it outlives the release.
+  existingClaim: ""
+  rclone:
+    path: ""  # REMOTE:BUCKET/FOLDER
+    # A Secret with the key `rclone.conf`, which defines REMOTE. Its keys become files in /run/secrets/rclone.
+    configSecret: ""
+    # The image needs cp, a static /usr/local/bin/rclone, and /etc/ssl/certs/ca-certificates.crt.
+    image: rclone/rclone:1.73.3
+  # Further options of the backup: --allow-shrinking, --allow-plaintext, --retry-for=2m.
+  args: []
+  # The other values also hold for the Job that restores.
+  # With pool.users: the user, and a Secret with the key `password`.
+  user: ""
+  passwordSecret: ""
+  env: []  # such as [{name: RCLONE_CA_CERT, value: /run/secrets/rclone/ca.crt}]
+  deadlineSeconds: 21600
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 512Mi}  # one key may take a quarter of this
+  podLabels: {}
+  podAnnotations: {}
+
+# No upgrade restores. Only this does: kubectl create job restore --from=cronjob/NAME-restore
+restore:
+  file: ""  # "" = the Job lists the backups, and fails
+  args: []  # options of `quorate restore`, such as [--replace]
+
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

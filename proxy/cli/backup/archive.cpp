@@ -143,7 +143,8 @@ ArchiveReader::ArchiveReader(const std::string& path, const RetryPolicy& retry_p
     retry_policy.check();
     checksum.add(file_.read(offset, std::min<uint64_t>(kPieceBytes, end - offset)));
   }
-  if (file_.read(end, kPieceBytes) != checksum.frame()) {
+  checksum_ = checksum.frame();
+  if (file_.read(end, kPieceBytes) != checksum_) {
     throw Error(name_ + " is truncated or damaged: its checksum is wrong");
   }
   if (std::string line; (format == kRawFormat || format == kRawHashesFormat) &&

@@ -77,6 +77,8 @@ class ArchiveReader {
   /// Returns the path, or "standard input".
   const std::string& name() const { return name_; }
   const Label& label() const { return label_; }
+  /// Returns the last frame.
+  const std::string& checksum() const { return checksum_; }
   /// Returns the commands from their start, without QUORATE RAW. An earlier result must not be used
   /// any more.
   Input commands();
@@ -87,6 +89,7 @@ class ArchiveReader {
   std::string name_;
   File file_;
   Label label_;
+  std::string checksum_;
   std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> zstd_;
   uint64_t offset_ = 0;
   std::string piece_;

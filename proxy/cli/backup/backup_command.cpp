@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <csignal>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -46,7 +45,7 @@ class Backup {
   }
 
   /// Returns the report.
-  std::string run() {
+  std::string run(const PathForKeys& path_for) {
     pool_.endpoint.is_memcached ? save_items() : save_records();
     const int64_t ended_ms = unix_ms();
     require_same_backends(pool_, options_, retry_policy_);
@@ -60,7 +59,7 @@ class Backup {
     // Only now a stream gets its checksum, so a restore refuses the stream of a failed backup.
     const std::string unpublished = archive_->finish();
     const uint64_t count = is_streamed() ? saved_ : read_back(unpublished);
-    const std::string path = is_streamed() ? "standard output" : options_.file;
+    const std::string path = is_streamed() ? "standard output" : path_for(count);
     if (!is_streamed()) archive_->publish(path);
     std::string report = fmt::format(
         "saved {} of pool {} in {} ({:.1f} MiB)\neach key is as it was at a moment between {} and "
@@ -280,17 +279,21 @@ class Backup {
 
 }  // namespace
 
+std::string save_pool(CommandRun& run, const PathForKeys& path_for) {
+  std::string report = Backup(run).run(path_for);
+  run.progress.clear();
+  return report;
+}
+
 int run_backup(const Options& options, std::ostream& out, std::ostream& err) {
   CommandRun run(options, err);
-  std::signal(SIGXFSZ, SIG_IGN);  // so that a write fails, and the partial file is removed
   run.aftermath = "no backup was written";
   return run.attempt([&] {
     const bool is_streamed = options.file == cli::kStandardStream;
     if (is_streamed && cli::is_terminal(STDOUT_FILENO))
       throw Error(std::string(cli::kNotToTerminal), kExitUsage);
     if (is_streamed) run.aftermath = "the output is not a complete backup; discard it";
-    const std::string report = Backup(run).run();
-    run.progress.clear();
+    const std::string report = save_pool(run, [&](uint64_t) { return options.file; });
     (is_streamed ? err : out) << report;
     return kExitOk;
   });

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include <csignal>
+#include <cstdint>
 #include <functional>
 #include <new>
 #include <optional>
@@ -39,7 +41,9 @@ class StopSignals {
 /// What each of these commands needs while it runs.
 struct CommandRun {
   CommandRun(const Options& given, std::ostream& err)
-      : options(given), progress(err, given.is_terminal) {}
+      : options(given), progress(err, given.is_terminal) {
+    std::signal(SIGXFSZ, SIG_IGN);  // so that a write fails, and a partial file is removed
+  }
 
   /// Returns the exit code of `work`. If that throws, prints why, and then `aftermath`.
   int attempt(const std::function<int()>& work) {
@@ -62,5 +66,12 @@ struct CommandRun {
                             .interruption = [this] { return signals.interruption(); }}};
   std::string aftermath;  ///< what a failure would leave behind now
 };
+
+/// Returns the final path of a backup with so many keys.
+using PathForKeys = std::function<std::string(uint64_t keys)>;
+/// The work of `quorate backup`. Returns the report.
+std::string save_pool(CommandRun& run, const PathForKeys& path_for);
+/// The work of `quorate restore`. Returns the exit code.
+int restore_pool(CommandRun& run, std::ostream& out);
 
 }  // namespace quorate::backup

@@ -51,6 +51,12 @@ struct Options {
   bool skips_saves = false;          ///< only for run_reencrypt()
   std::optional<uint32_t> database;  ///< only this database is copied, into database 0
 
+  std::string admins;  ///< the list from which `admin` was chosen
+  std::string store;   ///< a folder, or a path of rclone
+  std::string rclone;  ///< the program; empty for a folder
+  uint32_t keep = 0;
+  bool allows_shrinking = false;
+
   std::string source;
   LoginOptions source_login;
   cli::TlsFlags source_tls;
@@ -60,6 +66,10 @@ struct Options {
 
 int run_backup(const Options& options, std::ostream& out, std::ostream& err);
 int run_restore(const Options& options, std::ostream& out, std::ostream& err);
+/// Adds a backup to the store, verifies it there, and then deletes old ones (retention.h).
+int run_backup_job(const Options& given, std::ostream& out, std::ostream& err);
+/// Restores `file` from the store. Lists the backups if the store has no such file.
+int run_restore_job(const Options& given, std::ostream& out, std::ostream& err);
 int run_import(const Options& options, std::ostream& out, std::ostream& err);
 /// Waits for the pool's rollout, rewrites its values, and records that in the cluster. It needs
 /// only `admin`, `pool`, `login` and `skips_saves`.

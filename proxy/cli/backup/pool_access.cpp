@@ -14,6 +14,7 @@
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/progress.h"
+#include "proxy/cli/backup/retention.h"
 #include "proxy/cli/backup/value_limit.h"
 #include "proxy/cli/pool_listeners.h"
 #include "proxy/config/address.h"
@@ -80,7 +81,9 @@ bool is_primary(const admin::PoolReply& pool, const admin::BackendReply& backend
 PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
   const admin::PoolReply& pool = pool_named(status.pools, options.pool);
   const admin::PoolReply& entrance = entrance_of(status.pools, pool);
-  PoolAccess access{.name = pool.name, .protocol = pool.protocol.name};
+  PoolAccess access{.name = pool.name,
+                    .protocol = pool.protocol.name,
+                    .series = series_of(status.cluster, pool.name)};
   access.endpoint = {.name = "pool " + access.name,
                      .address = listener_of(entrance, options.admin),
                      .user = options.login.user,

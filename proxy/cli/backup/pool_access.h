@@ -19,6 +19,7 @@ namespace quorate::backup {
 struct PoolAccess {
   std::string name;
   std::string protocol;
+  std::string series;  ///< of its scheduled backups; see retention.h
   Endpoint endpoint;
   std::string entrance;                      ///< the pool that listens at the endpoint
   std::map<std::string, std::string> rules;  ///< of the entrance: the pool of each prefix

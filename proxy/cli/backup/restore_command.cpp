@@ -504,26 +504,28 @@ class Restore {
 
 }  // namespace
 
+int restore_pool(CommandRun& run, std::ostream& out) {
+  Restore restore(run);
+  out << restore.examine() << std::flush;
+  if (run.options.is_dry_run) return kExitOk;
+  run.aftermath =
+      "the pool has only a part of the backup, and the last keys may be incomplete; restore "
+      "again with --replace";
+  restore.write();
+  run.aftermath =
+      "the restore is not confirmed; --replace writes every key again, also over the changes of "
+      "clients";
+  const std::string report = restore.confirm();
+  try_to_save(run, restore.pool());
+  run.progress.clear();
+  out << report;
+  return restore.has_damaged_values() ? kExitFailed : kExitOk;
+}
+
 int run_restore(const Options& options, std::ostream& out, std::ostream& err) {
   CommandRun run(options, err);
   run.aftermath = "nothing was written";
-  return run.attempt([&] {
-    Restore restore(run);
-    out << restore.examine() << std::flush;
-    if (options.is_dry_run) return kExitOk;
-    run.aftermath =
-        "the pool has only a part of the backup, and the last keys may be incomplete; restore "
-        "again with --replace";
-    restore.write();
-    run.aftermath =
-        "the restore is not confirmed; --replace writes every key again, also over the changes of "
-        "clients";
-    const std::string report = restore.confirm();
-    try_to_save(run, restore.pool());
-    run.progress.clear();
-    out << report;
-    return restore.has_damaged_values() ? kExitFailed : kExitOk;
-  });
+  return run.attempt([&] { return restore_pool(run, out); });
 }
 
 }  // namespace quorate::backup

@@ -32,6 +32,7 @@ CLI::App* add_backup_verb(CLI::App& above, const char* verb, const char* what, B
   add_time_option(*command, "--retry-for", options->retry_for,
                   "how long to wait for a server that fails (default: 30s)");
   command->callback([options, run, &result] {
+    options->admins = options->admin;
     options->admin = answering_admin(options->admin);
     options->is_terminal = is_terminal(STDERR_FILENO);
     result = run(*options, std::cout, std::cerr);
@@ -51,6 +52,16 @@ void add_match_option(CLI::App& command, const SharedBackupOptions& options) {
           "--match", [options](const std::string& glob) { options->pattern.glob = glob; },
           "only the keys that match this pattern of SCAN, such as 'user:*'")
       ->type_name("PATTERN");
+}
+
+void add_restore_options(CLI::App& command, const SharedBackupOptions& options) {
+  command.add_flag("--replace", options->replaces,
+                   "overwrite keys that the pool already has (default: keep them)");
+  command.add_flag("--dry-run", options->is_dry_run, "check the file and write nothing");
+  add_database_option(command, options);
+  add_match_option(command, options);
+  command.add_flag("--no-compare", options->skips_comparison,
+                   "do not read the keys back; for keys that clients change meanwhile");
 }
 
 void add_import_redis(CLI::App& import, const SharedBackupOptions& options, int& result) {
@@ -92,6 +103,25 @@ void add_import_redis(CLI::App& import, const SharedBackupOptions& options, int&
 
 }  // namespace
 
+void add_backup_job_commands(CLI::App& group, int& result) {
+  const auto options = std::make_shared<backup::Options>();
+  auto* backup = add_backup_verb(group, "backup", "add a backup to a store, and delete old ones",
+                                 backup::run_backup_job, options, result);
+  auto* restore = add_backup_verb(group, "restore", "restore a backup of such a store",
+                                  backup::run_restore_job, options, result);
+  for (CLI::App* command : {backup, restore}) {
+    command->add_option("store", options->store, "a folder; with --rclone, a path of rclone")
+        ->required();
+    command->add_option("--rclone", options->rclone, "the program rclone")->type_name("FILE");
+  }
+  backup->add_option("--keep", options->keep, "the number of backups that stay (default: all)");
+  backup->add_flag("--allow-shrinking", options->allows_shrinking,
+                   "also delete backups with more than twice the keys of the new one");
+  backup->add_flag("--allow-plaintext", options->allows_plaintext, "as for quorate backup");
+  restore->add_option("file", options->file, "the backup's name (default: list the backups)");
+  add_restore_options(*restore, options);
+}
+
 void add_backup_commands(CLI::App& app, int& result) {
   const auto options = std::make_shared<backup::Options>();
   auto* backup = add_backup_verb(app, "backup", "save every key of a pool, while clients go on",
@@ -110,13 +140,7 @@ void add_backup_commands(CLI::App& app, int& result) {
                                   backup::run_restore, options, result);
   restore->add_option("file", options->file, "a file of `quorate backup`; - is standard input")
       ->required();
-  restore->add_flag("--replace", options->replaces,
-                    "overwrite keys that the pool already has (default: keep them)");
-  restore->add_flag("--dry-run", options->is_dry_run, "check the file and write nothing");
-  add_database_option(*restore, options);
-  add_match_option(*restore, options);
-  restore->add_flag("--no-compare", options->skips_comparison,
-                    "do not read the keys back; for keys that clients change meanwhile");
+  add_restore_options(*restore, options);
 
   add_import_redis(*app.get_subcommand("import"), options, result);
 

@@ -20,6 +20,8 @@ void add_init_command(CLI::App& app, int& result);
 /// `backup`, `restore`, `import redis` and `pool reencrypt`.
 /// REQUIRES: `app` has `import` and `pool`.
 void add_backup_commands(CLI::App& app, int& result);
+/// `group` is `quorate kubernetes`.
+void add_backup_job_commands(CLI::App& group, int& result);
 /// The commands for a cluster or a proxy that has failed.
 void add_recovery_commands(CLI::App& app, int& result);
 /// `quorate drill`. The commands themselves are in drill/drill_command.h.

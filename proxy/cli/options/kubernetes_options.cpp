@@ -81,6 +81,7 @@ void add_kubernetes_commands(CLI::App& app, int& result) {
   group->require_subcommand(1);
   add_server_pod_commands(*group, result);
   add_upgrade_hook_command(*group, result);
+  add_backup_job_commands(*group, result);
   group->group("");  // Nobody types these commands. Set earlier, this would hide them here, too.
 }
 

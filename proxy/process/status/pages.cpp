@@ -106,6 +106,8 @@ admin::ClusterReply cluster_reply(const StatusPage& page) {
                             .differences = page.differences};
   for (const std::string& name : page.overloaded_observers)
     reply.overloaded_observers.push_back(base::printable(name, name.size()));
+  if (page.map.cluster && !reply.is_alone())
+    reply.cluster_id = fmt::format("{:016x}", page.map.cluster.high);
   if (self.term != 0) reply.term = self.term;
   // A proxy without a map, or with an old map, does not know the cluster version.
   if (page.map.cluster && self.outdated.empty()) reply.cluster_version = page.map.cluster_version;

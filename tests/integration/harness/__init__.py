@@ -177,6 +177,11 @@ def kubernetes_program(name):
     return _from_conda_forge("kubernetes", "bin", name)
 
 
+def s3_program(name):
+    """Returns the path of rclone or minio."""
+    return _from_conda_forge("s3", "bin", name)
+
+
 def docker_compose():
     return _from_conda_forge("compose", "bin", "docker-compose")
 

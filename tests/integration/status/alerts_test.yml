@@ -498,3 +498,34 @@ tests:
             exp_annotations:
               summary: 'TLS handshakes of proxy a:9180 keep failing (party: backend)'
               runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateHandshakesFail.md
+
+  # Time begins at 0. A CronJob from -93000 is 26 hours old after ten minutes.
+  - interval: 1m
+    input_series:
+      - {series: 'cronjob:quorate_backup_max_age:seconds{namespace="stale",cronjob="cache-backup"}', values: 600x30}
+      - {series: 'kube_cronjob_created{namespace="stale",cronjob="cache-backup"}', values: -99000x30}
+      - {series: 'kube_cronjob_status_last_successful_time{namespace="stale",cronjob="cache-backup"}', values: 0x30}
+      - {series: 'cronjob:quorate_backup_max_age:seconds{namespace="weekly",cronjob="quorate-backup"}', values: 700000x30}
+      - {series: 'kube_cronjob_created{namespace="weekly",cronjob="quorate-backup"}', values: -93000x30}
+      - {series: 'kube_cronjob_created{namespace="never",cronjob="quorate-backup"}', values: -93000x30}
+      - {series: 'kube_cronjob_created{namespace="foreign",cronjob="postgres-backup"}', values: -93000x30}
+      - {series: 'kube_cronjob_created{namespace="fresh",cronjob="quorate-backup"}', values: -99000x30}
+      - {series: 'kube_cronjob_status_last_successful_time{namespace="fresh",cronjob="quorate-backup"}', values: 0x30}
+      - {series: 'cronjob:quorate_backup_max_age:seconds{namespace="unreported",cronjob="cache-backup"}', values: 600x30}
+    alert_rule_test:
+      - {alertname: QuorateBackupOld, eval_time: 24m, exp_alerts: []}
+      - alertname: QuorateBackupOld
+        eval_time: 28m
+        exp_alerts:
+          - exp_labels: {severity: "warning", namespace: "stale", cronjob: "cache-backup"}
+            exp_annotations:
+              summary: 'CronJob stale/cache-backup has no recent backup that has succeeded'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateBackupOld.md
+          - exp_labels: {severity: "warning", namespace: "never", cronjob: "quorate-backup"}
+            exp_annotations:
+              summary: 'CronJob never/quorate-backup has no recent backup that has succeeded'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateBackupOld.md
+          - exp_labels: {severity: "warning", namespace: "unreported", cronjob: "cache-backup"}
+            exp_annotations:
+              summary: 'CronJob unreported/cache-backup has no recent backup that has succeeded'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateBackupOld.md

@@ -202,7 +202,9 @@ class Scraped(ClusterTest):
             selector, label = re.fullmatch(r"label_values\((.*), (\w+)\)", variable["query"]).groups()
             queries.append(f"count by ({label}) ({selector}) unless on ({label}) vector(0)")
         for rule in RULES:  # each selector, with its labels
-            queries += re.findall(r"\b(?:quorate_|process_|backend:|up\b)[\w:]*(?:\{[^}]*\})?", rule["expr"])
+            queries += re.findall(
+                r"\b(?<!cronjob:)(?:quorate_|process_|backend:|up\b)[\w:]*(?:\{[^}]*\})?", rule["expr"]
+            )
         queries += {name for page in PAGES for name in re.findall(r"`(quorate_\w+)", read(page))}
         for query in queries:
             filled = re.sub(r"\$\w+", lambda found: values[found[0]], query)

@@ -123,9 +123,12 @@ spec:
             {{- include "quorate.proxyMounts" . | nindent 12 }}
             - {name: cluster-secret, mountPath: /run/secrets/cluster, readOnly: true}
             - {name: data, mountPath: /var/lib/quorate}
+            - {name: scratch, mountPath: /var/tmp}
             {{- include "quorate.items" .Values.proxies.extraVolumeMounts | nindent 12 }}
         {{- include "quorate.items" .Values.proxies.sidecars | nindent 8 }}
       volumes:
+        # For `quorate restore -`, which must not fill the volume of the Raft log.
+        - {name: scratch, emptyDir: {}}
         # All keys are mounted, so a new credential or a second secret restarts no pod. The last source of a file wins.
         - name: cluster-secret
           projected:
