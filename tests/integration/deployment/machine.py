@@ -121,9 +121,10 @@ def quorate_image(test, name, program=QUORATE):
     return test.must(f"{SOURCE}/conf/container/archive", program, folder, env={**os.environ, "IMAGE": name}).strip()
 
 
-def image_of(test, name, programs, folders=None, **config):
+def image_of(test, name, programs, folders=None, files=None, **config):
     """Returns the archive of an image with these programs of this host, and with their libraries. Each
-    program is also in /bin. `folders` is {path: owner}, and `config` has keys such as Entrypoint and User."""
+    program is also in /bin. `folders` is {path: owner}, `files` is {path: file of this host}, and `config` has
+    keys such as Entrypoint and User."""
     root = tempfile.mkdtemp(dir=test.folder)
     for folder, owner in {"/bin": 0, "/tmp": 0, **(folders or {})}.items():
         os.makedirs(root + folder)
@@ -135,6 +136,9 @@ def image_of(test, name, programs, folders=None, **config):
             os.makedirs(os.path.dirname(root + file), exist_ok=True)
             shutil.copy(file, root + file)
         os.symlink(program, f"{root}/bin/{os.path.basename(program)}")
+    for path, file in (files or {}).items():
+        os.makedirs(os.path.dirname(root + path), exist_ok=True)
+        shutil.copy(file, root + path)
     layer = subprocess.check_output(["tar", "-C", root, "--numeric-owner", "-c", "."])
     shutil.rmtree(root)
     description = {
