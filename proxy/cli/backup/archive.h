@@ -42,9 +42,8 @@ class Checksum {
   std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> state_;
 };
 
-/// Unless publish() succeeds, the writer leaves no file, and an older file stays as it was. The
-/// path
-/// "-" is standard output, which no reader accepts before finish().
+/// Unless publish() succeeds, the writer leaves no file, and an older file stays as it was.
+/// The path "-" is standard output, which no reader accepts before finish().
 class ArchiveWriter {
  public:
   /// REQUIRES: `retry_policy` outlives the writer.
