@@ -198,6 +198,7 @@ struct Format {
     if (io.version() >= 4) io(m.ring_changes);
     if (io.version() >= 4) io(m.predates_min_copies);
     if (io.version() >= 4) io(m.distant_voters);
+    if (io.version() >= 4) io(m.numbered_shards);
   }
   static void fields(auto& io, Is<BackendSpec> auto& m) {
     io(m.name, m.address, m.zone, m.weight, m.spare);

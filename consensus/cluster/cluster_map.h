@@ -267,6 +267,9 @@ struct Pool {
   /// The voters that are much farther from the servers than others, ascending. They get slots only
   /// while no other voter may own them (group/distant_voters.h). Some may have been removed.
   std::vector<MemberId> distant_voters{};
+  /// By number: the Shard::name that people see as "shard-NUMBER" (shard_name.h), or "". The entry
+  /// of a removed shard stays until another shard takes the number.
+  std::vector<std::string> numbered_shards{};
 
   bool is_released() const { return release != ReleaseStage::kManaged; }
   const Shard* find_shard(std::string_view name) const;

@@ -60,6 +60,7 @@
 //                     the bounds of lease records, and their sums (backends/redis/lease_script.h)
 //                     commit groups (backends/redis/quorum/commit_group.h), timeouts in forwards
 //                     SetDistantVoters, Pool::distant_voters, HandOverSlots, group::RoundTripTimes
+//                     Pool::numbered_shards
 //
 // Every proxy knows kOldestSupportedVersion. A map may still have an older version: a new cluster
 // has version 1 until all its founders have answered, and a log is replayed from its beginning.

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <ostream>
 
-#include "consensus/cluster/shard_name.h"
 #include "consensus/cluster/slot_targets.h"
 #include "proxy/admin/replies.h"
 #include "proxy/cli/admin_access.h"
@@ -34,13 +33,12 @@ OrExitCode<std::vector<PoolRing>> rings_of_file(const std::string& file, std::os
     ring.prefixes = pool.prefix_rules();
     for (const ring::RingNode& node : pool.ring_nodes()) {
       if (!node.on_ring) continue;
-      // The file knows only which server of a shard is primary at the beginning.
+      // The file knows only which server of a shard is primary at the beginning, and not its
+      // number.
       const auto first =
           std::ranges::find(pool.backends, node.name, &config::BackendSettings::shard_name);
       ring.nodes.push_back(node);
-      ring.servers.push_back(
-          {first->name, first->address.text(), "-",
-           pool.has_shards() ? cluster::shown_shard_name(node.name) : node.name});
+      ring.servers.push_back({first->name, first->address.text(), "-", node.name});
     }
     rings.push_back(std::move(ring));
   }

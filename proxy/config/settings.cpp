@@ -115,7 +115,7 @@ const BackendSettings* PoolSettings::default_backend() const {
     if (one.spare) continue;
     if (default_shard.empty() || default_shard == one.shard_name()) return &one;
     if (default_shard == one.name || default_shard == one.address.text() ||
-        default_shard == cluster::shown_shard_name(one.shard_name())) {
+        default_shard == cluster::hashed_shard_name(one.shard_name())) {
       found = &one;
     }
   }

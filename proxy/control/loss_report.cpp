@@ -101,10 +101,10 @@ std::vector<std::string> unacknowledged_loss_lines(const cluster::Pool& pool, ui
   }
   for (const cluster::Loss& loss : losses.records) {
     if (loss.number > last || !losses.is_unacknowledged(loss)) continue;
-    lines.push_back(
-        fmt::format("loss {} ({}{}): {}", loss.number, cause_text(loss.cause),
-                    loss.shard.empty() ? "" : ", shard " + cluster::shown_shard_name(loss.shard),
-                    loss_text(pool, loss)));
+    lines.push_back(fmt::format(
+        "loss {} ({}{}): {}", loss.number, cause_text(loss.cause),
+        loss.shard.empty() ? "" : ", shard " + cluster::shown_shard_name(pool, loss.shard),
+        loss_text(pool, loss)));
   }
   std::ranges::reverse(lines);
   return lines;

@@ -158,7 +158,7 @@ class Describer {
     return "the file of member " + name_of(c.member) + " has the pools:" + names;
   }
   std::string operator()(const SetShard& c) const {
-    std::string text = "shard " + shown_shard_name(c.next.name) + " in view " + plain(c.next.view) +
+    std::string text = "shard " + name_of(c.pool, c.next.name) + " in view " + plain(c.next.view) +
                        ": " + name_of(c.next.primary.backend) + " is primary";
     for (const ShardReplica& replica : c.next.replicas) {
       text += ", " + name_of(replica.server.backend) + " (" + to_string(replica.stage) + ")";
@@ -168,7 +168,7 @@ class Describer {
                : text + "; " + name_of(c.next.failover_target) + " takes over";
   }
   std::string operator()(const RemoveShard& c) const {
-    return "remove shard " + shown_shard_name(c.name) + " from " + name_of(c.pool);
+    return "remove shard " + name_of(c.pool, c.name) + " from " + name_of(c.pool);
   }
   std::string operator()(const AdoptServers& c) const {
     return "adopt the data of " + plain(c.backends.size()) + " servers of " + name_of(c.pool);
@@ -258,6 +258,10 @@ class Describer {
   }
 
  private:
+  std::string name_of(PoolSerial serial, const std::string& shard) const {
+    const auto pool = map_.pools.find(serial);
+    return pool == map_.pools.end() ? shard : shown_shard_name(pool->second, shard);
+  }
   std::string name_of(MemberId id) const { return cluster::name_of(map_, id); }
   std::string name_of(PoolSerial serial) const {
     const auto pool = map_.pools.find(serial);

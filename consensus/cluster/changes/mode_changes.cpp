@@ -25,7 +25,7 @@ std::optional<std::string> refusal_for_new_consistency(const ClusterMap& map, co
   for (const Shard& shard : pool.shards) {
     // Such a shard has no replica yet. If it cannot be opened, the pool must be able to go back.
     if (!shard.is_open()) continue;
-    const std::string name = "shard " + shown_shard_name(shard.name);
+    const std::string name = "shard " + shown_shard_name(pool, shard.name);
     if (map.backends.at(shard.primary.backend).state == BackendState::kEjected)
       return "the primary of " + name + " is down";
     if (!has_shard_replicas(pool.spec.consistency)) continue;
@@ -49,7 +49,7 @@ std::optional<std::string> refusal_for_new_consistency(const ClusterMap& map, co
 std::optional<std::string> refusal_for_none(const ClusterMap& map, const Pool& pool) {
   for (const Shard& shard : pool.shards) {
     if (!shard.is_open()) continue;
-    const std::string name = "shard " + shown_shard_name(shard.name);
+    const std::string name = "shard " + shown_shard_name(pool, shard.name);
     if (shard.primary.run_id.empty() || shard.has_pending_rollback() ||
         map.backends.at(shard.primary.backend).state == BackendState::kEjected) {
       return name + " has no primary";

@@ -9,7 +9,6 @@
 #include "consensus/cluster/changes/change_steps.h"
 #include "consensus/cluster/changes/prefix_lists.h"
 #include "consensus/cluster/mutation.h"
-#include "consensus/cluster/shard_name.h"
 
 namespace quorate::cluster::steps {
 namespace {
@@ -315,10 +314,11 @@ Verdict check_min_copies(const PoolSpec& spec, const std::vector<BackendSpec>& b
   if (!spec.has_keys_with(Consistency::kAll)) return std::nullopt;
   std::map<std::string_view, size_t> servers;
   for (const BackendSpec& backend : backends) ++servers[shard_name_of(backend)];
-  for (const auto& [name, count] : servers) {
+  for (const BackendSpec& backend : backends) {
+    const size_t count = servers[shard_name_of(backend)];
     if (count >= spec.min_copies) continue;
     return refuse(RefusalKind::kFloor, "min_copies is " + std::to_string(spec.min_copies) +
-                                           ", but shard " + shown_shard_name(name) + " has " +
+                                           ", but the shard of " + backend.name + " has " +
                                            base::counted(count, "server") +
                                            ", and would refuse all writes");
   }

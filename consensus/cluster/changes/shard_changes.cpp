@@ -192,16 +192,51 @@ std::optional<std::string> shards_problem(const PoolSpec& spec,
   for (const BackendSpec& backend : backends) shards[shard_name_of(backend)].push_back(&backend);
   for (const auto& [name, servers] : shards) {
     if (servers.size() > kMaxShardServers) {
-      return "shard " + shown_shard_name(name) + " can have at most " +
+      return "the shard of " + servers.front()->name + " can have at most " +
              std::to_string(kMaxShardServers) + " servers";
     }
     const uint32_t weight = servers.front()->weight;
     if (std::ranges::any_of(servers, [&](const auto* one) { return one->weight != weight; })) {
-      return "the servers of shard " + shown_shard_name(name) + " must have the same weight";
+      return "the servers in the shard of " + servers.front()->name + " must have the same weight";
     }
   }
   return std::nullopt;
 }
+
+namespace {
+
+/// Gives a number to each shard from `first_new` on that is named after an address. A shard takes
+/// the lowest number that no other shard uses, and a shard that returns takes its former number.
+void number_shards(Pool& pool, size_t first_new) {
+  if (first_new == pool.shards.size()) return;
+  std::vector<std::string>& numbered = pool.numbered_shards;
+  std::set<std::string_view> names;
+  for (const Shard& shard : pool.shards) names.insert(shard.name);
+  // A name from the file counts more than a number, so that no two shards are shown alike.
+  for (size_t number = 0; number < numbered.size(); ++number) {
+    if (names.contains(numbered_shard_name(number))) numbered[number].clear();
+  }
+  const std::set<std::string> with_number(numbered.begin(), numbered.end());
+  std::vector<std::string_view> waiting;
+  size_t next = 0;  // the shards that stay without a number count too: the third one is shard-2
+  for (size_t i = 0; i < pool.shards.size(); ++i) {
+    const std::string& name = pool.shards[i].name;
+    if (with_number.contains(name)) continue;
+    if (i < first_new) ++next;
+    if (i >= first_new && looks_like_address(name)) waiting.push_back(name);
+  }
+  const auto is_taken = [&](size_t number) {
+    return names.contains(numbered_shard_name(number)) ||
+           (number < numbered.size() && names.contains(numbered[number]));
+  };
+  for (const std::string_view name : waiting) {
+    while (is_taken(next)) ++next;
+    if (next >= numbered.size()) numbered.resize(next + 1);
+    numbered[next] = name;
+  }
+}
+
+}  // namespace
 
 void settle_shards(const ClusterMap& map, Pool& pool) {
   const std::vector<BackendSpec> backends = specs_of_backends(map, pool.serial);
@@ -213,6 +248,7 @@ void settle_shards(const ClusterMap& map, Pool& pool) {
       pool.removed_view = std::max(pool.removed_view, std::min(shard.view + 1, kMaxShardNumber));
     return true;
   });
+  const size_t first_new = pool.shards.size();
   std::set<std::string> names;
   for (const Shard& shard : pool.shards) names.insert(shard.name);
   for (const Backend* backend : map.backends_in(pool.serial)) {
@@ -229,6 +265,7 @@ void settle_shards(const ClusterMap& map, Pool& pool) {
     if (pool.spec.protocol == Protocol::kRedis && !has_shard_replicas(pool.spec.consistency))
       shard.view = shard.since = view;
   }
+  if (map.cluster_version >= 4) number_shards(pool, first_new);
 }
 
 void settle_copies(const ClusterMap& map, Pool& pool) {
@@ -288,7 +325,8 @@ Verdict check(const ClusterMap& map, const SetShard& change) {
   if (shard == nullptr) return no_such("shard");
   if (shard->index != next.index) {
     return refuse(RefusalKind::kConflict,
-                  "shard " + shown_shard_name(next.name) + " has changed in the meantime");
+                  "shard " + shown_shard_name(map.pools.at(change.pool), next.name) +
+                      " has changed in the meantime");
   }
   if (next.index >= kMaxShardNumber) {
     return refuse(RefusalKind::kLimit, "the numbers of the shard are used up");

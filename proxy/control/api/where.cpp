@@ -127,16 +127,15 @@ class KeyPlace {
   void describe_shard(uint32_t member, WhereReply& reply) const {
     const cluster::Backend& primary = agreed(pool_.nodes[member]);
     const cluster::Shard& shard = *shard_of(map_, primary);
-    reply.shard = cluster::shown_shard_name(shard.name);
+    reply.shard = cluster::shown_shard_name(map_.pools.at(primary.pool), shard.name);
     reply.consistency = pool_.holds_reply_for(key_)  ? "all"
                         : pool_.has_shard_replicas() ? "async"
                                                      : "none";
-    reply.holders.push_back(
-        holder(primary, cluster::shown_shard_name(shard.name), "primary", without(shard, primary)));
+    reply.holders.push_back(holder(primary, reply.shard, "primary", without(shard, primary)));
     for (const cluster::ShardReplica& replica : shard.replicas) {
       const bool counts = replica.stage == cluster::ReplicaStage::kInSync;
       reply.holders.push_back(
-          holder(map_.backends.at(replica.server.backend), cluster::shown_shard_name(shard.name),
+          holder(map_.backends.at(replica.server.backend), reply.shard,
                  counts ? "replica" : "joining replica",
                  !is_gone(primary) ? KeyFate{KeyFate::kServed, "The key stays on the primary."}
                                    : KeyFate{KeyFate::kUnknown, "The primary is gone, too."}));

@@ -124,7 +124,7 @@ class PoolSteps {
       refuse(fmt::format(
           "{} would go from shard {} to another shard, with a copy of its keys. First apply a file "
           "without this server, and then empty it",
-          server.address, cluster::shown_shard_name(node.current->name)));
+          server.address, cluster::shown_shard_name(agreed(), node.current->name)));
     }
   }
 
@@ -335,7 +335,7 @@ class PoolSteps {
     }
     if (has_own_name(fresh, now_.current.placement.distribution)) {
       return refuse(fmt::format("its only shard keeps the name {}, also with new servers",
-                                cluster::shown_shard_name(old.name)));
+                                cluster::shown_shard_name(agreed(), old.name)));
     }
     // The data of a shard moves only to a replica. A later step goes back to "none".
     if (!has_shard_replicas(now_.current.consistency)) set_consistency();

@@ -196,13 +196,15 @@ class DifferenceList {
   }
 
   void list_servers(const char* sign, const std::optional<PoolNode>& in,
-                    const std::optional<PoolNode>& other, const std::string& name) {
+                    const std::optional<PoolNode>& other, const PoolNode& named) {
     if (!in) return;
+    const std::string& name = named.name;
     for (const cluster::BackendSpec& server : in->servers) {
       if (other && other->find(server.address) != nullptr) continue;
       std::string what = sign + shown(server.address);
       if (pool_.has_shards) {
-        what += " (shard " + shown(cluster::shown_shard_name(name)) + ")";
+        what += named.shown_name.empty() ? " (new shard " + shown(name) + ")"
+                                         : " (shard " + shown(named.shown_name) + ")";
       } else if (name != server.address) {
         what += " (name " + shown(name) + ")";
       }
@@ -211,15 +213,15 @@ class DifferenceList {
   }
 
   void compare_node(const NodeMatch& node) {
-    const std::string& name = (node.current ? node.current : node.wanted)->name;
-    list_servers("- ", node.current, node.wanted, name);
-    list_servers("+ ", node.wanted, node.current, name);
+    const PoolNode& named = node.current ? *node.current : *node.wanted;
+    list_servers("- ", node.current, node.wanted, named);
+    list_servers("+ ", node.wanted, node.current, named);
     if (!node.current || !node.wanted) return;
     const auto key = [this](const cluster::BackendSpec& server, const char* field) {
       return fmt::format("backends[{}].{}", shown(server.address), field);
     };
     const cluster::BackendSpec& first = node.wanted->servers.front();
-    if (node.is_renamed) compare(key(first, "name"), name, node.wanted->name);
+    if (node.is_renamed) compare(key(first, "name"), named.name, node.wanted->name);
     compare(key(first, "weight"), node.current->servers.front().weight, first.weight);
     for (const cluster::BackendSpec& wanted : node.wanted->servers) {
       const cluster::BackendSpec* current = node.current->find(wanted.address);
@@ -317,6 +319,7 @@ PoolComparison compare_pool(const config::Settings& file, const config::PoolSett
     std::map<std::string_view, size_t> places;
     for (const cluster::Shard& shard : agreed.shards) places.emplace(shard.name, places.size());
     std::ranges::sort(current, {}, [&](const PoolNode& node) { return places[node.name]; });
+    for (PoolNode& node : current) node.shown_name = cluster::shown_shard_name(agreed, node.name);
   }
   const std::vector<PoolNode> wanted = nodes_of_backends(seed.backends);
   const auto matches = match_nodes(current, wanted);

@@ -19,6 +19,7 @@ namespace quorate::control {
 struct PoolNode {
   std::string name;
   std::vector<cluster::BackendSpec> servers;  ///< at least one
+  std::string shown_name{};                   ///< of a shard that the map has
 
   /// Returns nullptr if no server has this address.
   const cluster::BackendSpec* find(const std::string& address) const;

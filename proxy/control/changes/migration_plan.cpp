@@ -78,7 +78,7 @@ void tell_default_shard(OperatorCommand& command, const cluster::Pool& before,
   const ring::PlacementSpec& is = after.spec.placement;
   if (is.shards_all_keys()) return;
   const auto shown = [&](const std::string& node) {
-    return after.shards.empty() ? node : cluster::shown_shard_name(node);
+    return after.shards.empty() ? node : cluster::shown_shard_name(after, node);
   };
   std::string line = fmt::format("the default shard {} has all keys outside {}",
                                  shown(is.default_shard), config::text_of(is.sharded_prefixes));

@@ -44,7 +44,8 @@ std::optional<std::string> node_named(const cluster::ClusterMap& map, const clus
                                       const std::string& name) {
   for (const cluster::BackendView& one : cluster::view_of(map, pool).nodes) {
     const std::string& node = one.node.name;
-    if (name.empty() ? one.node.on_ring : name == node || name == cluster::shown_shard_name(node))
+    if (name.empty() ? one.node.on_ring
+                     : name == node || name == cluster::shown_shard_name(pool, node))
       return node;
   }
   const auto backend = backend_named(map, pool.spec.name, name);

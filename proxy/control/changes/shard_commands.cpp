@@ -30,7 +30,7 @@ using cluster::shown_shard_name;
 /// Returns the shard with this name on the ring, or the only one that is shown under this name.
 const Shard* shard_named(const cluster::Pool& pool, const std::string& name) {
   if (const Shard* shard = pool.find_shard(name)) return shard;
-  const auto is_meant = [&](const Shard& one) { return shown_shard_name(one.name) == name; };
+  const auto is_meant = [&](const Shard& one) { return shown_shard_name(pool, one.name) == name; };
   if (std::ranges::count_if(pool.shards, is_meant) != 1) return nullptr;
   return &*std::ranges::find_if(pool.shards, is_meant);
 }
@@ -147,11 +147,11 @@ class ShardPlanner {
     return shard.min_copies > 1 && shard.copies_in_sync() == shard.min_copies &&
            is_copy(shard, server);
   }
-  static std::string refusal_for_copies(const Shard& shard) {
+  std::string refusal_for_copies(const Shard& shard) const {
     return fmt::format(
         "shard {} would refuse writes, because it needs {} copies in sync: add a server first, "
         "lower min_copies with quorate pool set, or give --force",
-        shown_shard_name(shard.name), shard.min_copies);
+        shown_shard_name(pool_, shard.name), shard.min_copies);
   }
   /// Returns true if a shard with so many servers could never reach the pool's min_copies.
   bool are_too_few(size_t servers) const {
@@ -160,7 +160,7 @@ class ShardPlanner {
 
   void note_copies_without(const Shard& shard, const Backend& server) {
     if (is_copy(shard, server) && shard.copies_in_sync() == 2) {
-      tell("shard " + shown_shard_name(shard.name) +
+      tell("shard " + shown_shard_name(pool_, shard.name) +
            " then has only one copy of its keys, and cannot fail over");
     }
   }
@@ -216,19 +216,28 @@ class ShardPlanner {
     return std::nullopt;
   }
 
+  /// A shard gets its number when the command creates it.
+  std::string name_afterwards(const std::string& shard) const {
+    return shown_shard_name(after_.pools.at(pool_.serial), shard);
+  }
+
   PlanError add_shard() {
     std::string name;
     if (auto problem = add_listed(name, request_.number_or("weight", 1))) return problem;
     if (pool_.find_shard(name) != nullptr) {
-      const std::string shown = shown_shard_name(name);
+      const std::string shown = shown_shard_name(pool_, name);
       return "shard " + shown + " has this name on the ring: give --shard " + shown +
+             " to add the server to it, or another --name for a new shard";
+    }
+    if (shard_named(pool_, name) != nullptr) {
+      return "another shard is shown as " + name + ": give --shard " + name +
              " to add the server to it, or another --name for a new shard";
     }
     if (are_too_few(1 + request_.shard_replicas.size())) {
       return fmt::format("min_copies is {}, so a new shard needs as many servers",
                          pool_.spec.min_copies);
     }
-    command_.text = fmt::format("add shard {} to {}", shown_shard_name(name), pool_.spec.name);
+    command_.text = fmt::format("add shard {} to {}", name_afterwards(name), pool_.spec.name);
     if (!migrates_keys(request_, map_, pool_))
       tell("the shard joins the ring when " + request_.address + " passes its health checks");
     if (request_.shard_replicas.empty() && replicates()) {
@@ -253,7 +262,7 @@ class ShardPlanner {
     if (auto problem = add_listed(name, known.spec.weight)) return problem;
     command_.text = fmt::format("add {}{} to shard {} of {}", request_.address,
                                 request_.shard_replicas.empty() ? "" : " and the others",
-                                shown_shard_name(name), pool_.spec.name);
+                                name_afterwards(name), pool_.spec.name);
     tell(replicates() ? how_it_joins() : "the server is not used until: " + how_to_get_replicas());
     return std::nullopt;
   }
@@ -310,7 +319,7 @@ class ShardPlanner {
     command_.text = "drain " + name_of(server);
     note_copies_without(shard, server);
     if (server.serial == shard.primary.backend) {
-      tell("a replica becomes the primary of shard " + shown_shard_name(shard.name) +
+      tell("a replica becomes the primary of shard " + shown_shard_name(pool_, shard.name) +
            "; clients see no error");
       command_.awaits.demoted = server.spec.address;
       if (server.state == BackendState::kDraining) return std::nullopt;
@@ -327,7 +336,8 @@ class ShardPlanner {
 
   PlanError remove(const Shard& shard, const Backend& server) {
     if (server.serial != shard.primary.backend) {
-      command_.text = "remove " + name_of(server) + " from shard " + shown_shard_name(shard.name);
+      command_.text =
+          "remove " + name_of(server) + " from shard " + shown_shard_name(pool_, shard.name);
       note_copies_without(shard, server);
       return drain_and_remove(server);
     }
@@ -354,7 +364,7 @@ class ShardPlanner {
         continue;
       }
       next.given_up.push_back(server->serial);
-      tell("shard " + shown_shard_name(shard.name) + " loses the writes that only " +
+      tell("shard " + shown_shard_name(pool_, shard.name) + " loses the writes that only " +
            server->spec.name + " has");
     }
     if (next.given_up.empty()) return std::nullopt;
@@ -365,7 +375,7 @@ class ShardPlanner {
   PlanError keep_keys_on_disk(const Shard& shard, const Backend& server) {
     if (waits_for(shard, server)) return std::nullopt;
     if (cluster::persists_most(map_, server)) {
-      const std::string less = "the other servers of shard " + shown_shard_name(shard.name) +
+      const std::string less = "the other servers of shard " + shown_shard_name(pool_, shard.name) +
                                " persist less than " + server.spec.name;
       if (!accepts_less_persistence(request_)) {
         return less + ": give one of them its save, appendonly and appendfsync, or run quorate " +
@@ -403,7 +413,7 @@ class ShardPlanner {
     if (!request_.force || failover_target == servers.end()) {
       return name_of(primary) + " is the primary of its shard, and no replica is in sync. " +
              (failover_target == servers.end()
-                  ? "Add a server with --shard " + shown_shard_name(shard.name) + " first"
+                  ? "Add a server with --shard " + shown_shard_name(pool_, shard.name) + " first"
                   : "Wait for a replica, or give up the primary's data with --force") +
              "; --whole-shard removes the shard";
     }
@@ -411,13 +421,13 @@ class ShardPlanner {
       return shard.find_managed(one->serial) != nullptr && !is_waited_for(*one);
     });
     if (is_waited_for(primary) && copies > 1 && shard.given_up.empty()) {
-      return "several servers have data of shard " + shown_shard_name(shard.name) +
+      return "several servers have data of shard " + shown_shard_name(pool_, shard.name) +
              ": first run quorate pool recover -p " + pool_.spec.name + ", which takes the newest";
     }
     command_.text =
         "give up " + name_of(primary) + ", and promote " + (*failover_target)->spec.name;
-    tell("the keys of shard " + shown_shard_name(shard.name) + " are lost, except for those that " +
-         (*failover_target)->spec.name +
+    tell("the keys of shard " + shown_shard_name(pool_, shard.name) +
+         " are lost, except for those that " + (*failover_target)->spec.name +
          " has. Stop the old server first, or a proxy that is cut off may "
          "keep using it");
     Shard next = shard;
@@ -450,13 +460,15 @@ class ShardPlanner {
     if (is_only_copy && request_.force) return give_up(shard, old);
     if (is_only_copy && old.state == BackendState::kEjected) {
       return name_of(old) + " is down, and has the only copy of shard " +
-             shown_shard_name(shard.name) + ": start it again, or give up its data with --force";
+             shown_shard_name(pool_, shard.name) +
+             ": start it again, or give up its data with --force";
     }
     if (replicates()) tell(how_it_joins());
     if (replicates()) command_.awaits.in_sync.push_back(spec.address);
     if (waits_for(shard, old)) {
       if (!request_.force) {
-        return name_of(old) + " may have the only copy of shard " + shown_shard_name(shard.name) +
+        return name_of(old) + " may have the only copy of shard " +
+               shown_shard_name(pool_, shard.name) +
                ": repair it, or give up its data with --force";
       }
       tell("the keys that only " + old.spec.name + " has are lost");
@@ -465,7 +477,7 @@ class ShardPlanner {
       return problem;
     }
     command_.text = fmt::format("add {} to shard {}, and remove {} when the new server is in sync",
-                                spec.address, shown_shard_name(shard.name), name_of(old));
+                                spec.address, shown_shard_name(pool_, shard.name), name_of(old));
     tell("no key moves, and clients see no error");
     remove_afterwards(command_, request_, map_, old);
     return std::nullopt;
@@ -475,7 +487,7 @@ class ShardPlanner {
 
   PlanError remove_shard(const Shard& shard) {
     command_.text = fmt::format("remove shard {} from {}, with all its servers",
-                                shown_shard_name(shard.name), pool_.spec.name);
+                                shown_shard_name(pool_, shard.name), pool_.spec.name);
     PlanError problem = then_do(cluster::RemoveShard{pool_.serial, shard.name});
     note_moved_keys();
     return problem;
@@ -487,9 +499,9 @@ class ShardPlanner {
     for (cluster::BackendSpec& spec : definition.backends) {
       if (shard_name_of(spec) == shard.name) spec.weight = weight;
     }
-    command_.text =
-        fmt::format("change the weight of shard {} of {} from {} to {}",
-                    shown_shard_name(shard.name), pool_.spec.name, server.spec.weight, weight);
+    command_.text = fmt::format("change the weight of shard {} of {} from {} to {}",
+                                shown_shard_name(pool_, shard.name), pool_.spec.name,
+                                server.spec.weight, weight);
     PlanError problem = then_do(definition);
     note_moved_keys();
     return problem;

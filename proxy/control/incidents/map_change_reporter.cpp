@@ -39,7 +39,7 @@ void tell_primaries(const cluster::ClusterMap& map, const cluster::Pool& before,
          .backend = address,
          .epoch = pool.epoch,
          .text = fmt::format("{} is now the primary of shard {} of {}", address,
-                             cluster::shown_shard_name(shard.name), pool.spec.name)});
+                             cluster::shown_shard_name(pool, shard.name), pool.spec.name)});
   }
 }
 

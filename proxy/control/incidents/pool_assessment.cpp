@@ -304,9 +304,10 @@ void PoolAssessment::assess_min_copies(std::set<size_t>& refusing) {
   finding.certainty = Certainty::kPassing;  // each failover leaves one copy for a moment
   Incident& incident = finding.incident;
   incident.hits_all_proxies = situation_.cluster.has_leader;
-  incident.why = fmt::format("shard {} has {} of the {} copies that min_copies demands{}{}",
-                             cluster::shown_shard_name(worst->name), worst->copies_in_sync(),
-                             worst->min_copies, ids.empty() ? "" : "; ", incident.why);
+  incident.why =
+      fmt::format("shard {} has {} of the {} copies that min_copies demands{}{}",
+                  cluster::shown_shard_name(*agreed, worst->name), worst->copies_in_sync(),
+                  worst->min_copies, ids.empty() ? "" : "; ", incident.why);
   incident.details.push_back(
       fmt::format("to accept writes that the loss of fewer servers can lose: quorate pool set "
                   "--min-copies {}{}",
@@ -336,11 +337,12 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
     return;
   }
   const Ids ids = missing_copies_of(lacking);
+  const cluster::Pool* agreed = situation_.map.find_pool(pool_.name);
   Incident& incident =
       report(IncidentKind::kOneCopy, Severity::kDegraded,
              "has only one copy of " +
-                 (lacking.size() == 1
-                      ? "shard " + cluster::shown_shard_name(pool_.shards[last].name)
+                 (lacking.size() == 1 && agreed != nullptr
+                      ? "shard " + cluster::shown_shard_name(*agreed, pool_.shards[last].name)
                       : fmt::format("{} of {} shards", lacking.size(), pool_.shards.size())),
              ids);
   if (!ids.empty()) return;

@@ -69,7 +69,7 @@ std::optional<admin::MigrationReply> running_migration(const cluster::ClusterMap
     const auto old = std::ranges::find(before.nodes, node.name, &cluster::MigrationNode::name);
     if (old == before.nodes.end() || old->weight == node.weight) continue;
     reply.weights.push_back(
-        {.name = pool.shards.empty() ? node.name : cluster::shown_shard_name(node.name),
+        {.name = pool.shards.empty() ? node.name : cluster::shown_shard_name(pool, node.name),
          .from = old->weight,
          .to = node.weight});
   }

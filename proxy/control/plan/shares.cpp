@@ -64,11 +64,13 @@ std::string Shares::json(const relay::ServingPlan& plan, const cluster::ClusterM
     }
   } else {
     const std::vector<double>& shares = sample(map, pool);
+    const cluster::Pool* in_map = map.find_pool(pool.name);
     for (size_t i = 0; i < shares.size(); ++i) {
       const relay::BackendPlan& server = *plan.backends[pool.nodes[i]];
       if (server.is_placeholder()) continue;
-      std::string name =
-          pool.shards.empty() ? server.name : cluster::shown_shard_name(pool.shards[i].name);
+      std::string name = pool.shards.empty() || in_map == nullptr
+                             ? server.name
+                             : cluster::shown_shard_name(*in_map, pool.shards[i].name);
       std::string address = server.label;
       if (const auto agreed = map.backends.find(server.serial); agreed != map.backends.end()) {
         address = agreed->second.spec.address;

@@ -99,7 +99,7 @@ std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& 
                                  const ProgressTable& progress, bool is_compact) {
   const auto labels_of = [](const cluster::Pool& pool, const cluster::Shard& shard) {
     return fmt::format("pool=\"{}\",shard=\"{}\"", escaped(pool.spec.name),
-                       escaped(cluster::shown_shard_name(shard.name)));
+                       escaped(cluster::shown_shard_name(pool, shard.name)));
   };
   Labelled<const cluster::Losses*> pools;
   Labelled<ShardStats> shards;

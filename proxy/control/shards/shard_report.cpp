@@ -87,7 +87,7 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Fa
   for (const cluster::Shard& shard : pool.shards) {
     if (!has_shard_replicas(pool.spec.consistency) || copies_of(map, failing, shard) >= 2) continue;
     lines.push_back(fmt::format("pool {}: shard {} {}", pool.spec.name,
-                                cluster::shown_shard_name(shard.name),
+                                cluster::shown_shard_name(pool, shard.name),
                                 copies_warning(map, failing, shard)));
   }
   for (const auto& [serial, backend] : map.backends) {
@@ -136,7 +136,7 @@ std::vector<std::string> notes_on_copies(const cluster::ClusterMap& map,
     lines.push_back(fmt::format(
         "pool {}: shard {} has {} servers, but acknowledges writes with one copy until three are "
         "in sync. A server that is being replaced does not count",
-        name, cluster::shown_shard_name(shard.name), servers));
+        name, cluster::shown_shard_name(pool, shard.name), servers));
   }
   for (const cluster::Shard& shard : pool.shards) {
     for (const cluster::ManagedServer& one : shard.managed) {
@@ -180,8 +180,8 @@ relay::ShardFacts shard_facts(const cluster::ClusterMap& map, const Failing& fai
   for (const auto& [serial, backend] : map.backends) {
     const cluster::Shard* shard = shard_of(map, backend);
     if (shard == nullptr) continue;
-    facts.servers[serial] = {cluster::shown_shard_name(shard->name), role_in(*shard, serial),
-                             progress.lag_of(*shard, serial)};
+    facts.servers[serial] = {cluster::shown_shard_name(map.pools.at(backend.pool), shard->name),
+                             role_in(*shard, serial), progress.lag_of(*shard, serial)};
   }
   return facts;
 }

@@ -311,16 +311,17 @@ admin::PoolReply pool_reply(const StatusPage& page, const relay::PoolPlan& pool)
   reply.counts = control::reply_of(pool, control::policy_counts_of(page.reports, pool.id),
                                    page.recent.hit_rate_of(pool.name));
   for (const relay::PrefixPlan& rule : pool.prefixes) reply.prefixes.push_back(prefix_reply(rule));
+  const cluster::Pool* agreed = page.map.find_pool(pool.name);
   if (const auto node = pool.placement.default_node()) {
     const ring::PlacementSpec& spec = pool.placement.spec();
-    reply.sharding = {
-        spec.sharded_prefixes,
-        pool.shards.empty() ? spec.default_shard : cluster::shown_shard_name(spec.default_shard),
-        page.plan.backends[pool.nodes[*node]]->label};
+    reply.sharding = {spec.sharded_prefixes,
+                      agreed == nullptr || agreed->shards.empty()
+                          ? spec.default_shard
+                          : cluster::shown_shard_name(*agreed, spec.default_shard),
+                      page.plan.backends[pool.nodes[*node]]->label};
   }
   if (pool.policies != cluster::KeyPolicies() || pool.rollout.epoch != 0)
     reply.policies = policies_reply(pool);
-  const cluster::Pool* agreed = page.map.find_pool(pool.name);
   reply.power_failure = agreed != nullptr
                             ? control::power_failure_cost(page.map, *agreed)
                             : control::power_failure_cost(pool.name, pool.protocol, {}, {}, {});
@@ -434,7 +435,8 @@ std::string ring_json(const cluster::ClusterMap& map) {
                             .refuses = one.refuses,
                             .server = server.spec.name,
                             .address = server.spec.address});
-      if (!pool.shards.empty()) ring.nodes.back().shard = cluster::shown_shard_name(one.node.name);
+      if (!pool.shards.empty())
+        ring.nodes.back().shard = cluster::shown_shard_name(pool, one.node.name);
     }
     if (pool.spec.is_quorum()) {
       ring.replicas = pool.spec.replicas;

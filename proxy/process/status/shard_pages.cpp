@@ -19,7 +19,7 @@ admin::ShardReply shard_reply(const ShardPages& pages, const cluster::Pool& pool
     return pages.map.backends.at(serial).spec.address;
   };
   const uint32_t copies = control::copies_of(pages.map, pages.failing, shard);
-  admin::ShardReply reply{.name = cluster::shown_shard_name(shard.name),
+  admin::ShardReply reply{.name = cluster::shown_shard_name(pool, shard.name),
                           .view = shard.view,
                           .primary = address_of(shard.primary.backend),
                           .copies = copies,
@@ -46,7 +46,7 @@ admin::ShardReply shard_reply(const ShardPages& pages, const cluster::Pool& pool
 admin::FailoverReply failover_reply(const cluster::Pool& pool, const cluster::Loss& loss) {
   const cluster::LossFindings& found = loss.findings;
   admin::FailoverReply reply{.number = loss.number,
-                             .shard = cluster::shown_shard_name(loss.shard),
+                             .shard = cluster::shown_shard_name(pool, loss.shard),
                              .cause = std::string(control::cause_text(loss.cause)),
                              .from = loss.former_address,
                              .to = loss.successor_address,
@@ -98,7 +98,7 @@ void ShardPages::describe(const cluster::Backend& backend, admin::BackendReply& 
     if (backend.data_id != 0) reply.refusal = backend.join_refusal.text;
     return;
   }
-  reply.shard = cluster::shown_shard_name(shard->name);
+  reply.shard = cluster::shown_shard_name(map.pools.at(backend.pool), shard->name);
   reply.role.name = control::role_in(*shard, backend.serial);
   if (const auto lag = progress.lag_of(*shard, backend.serial)) {
     reply.lag_bytes = lag->bytes;

@@ -40,7 +40,7 @@ class InCluster(ApplyTest):
         self.assertEqual(member.proxy.metric("quorate_cluster_incidents", kind="drift"), 1)
         diff = run(QUORATE, "diff", member.config, env=self.env)  # the file has the admin address
         self.assertEqual(diff.returncode, 1)
-        self.assertIn(f"pool.p.backends: + {replica.address} (shard s-", diff.stdout)
+        self.assertIn(f"pool.p.backends: + {replica.address} (new shard ", diff.stdout)
         self.assertEqual(member.cli("apply").returncode, 2)
         self.assertIn("--consistency all", self.ok(member.cli("apply", "--dry-run")))
         self.assertEqual(

@@ -77,7 +77,7 @@ class Operating(ShardsTest):
         old, new = self.shard_servers(2)
         a, b, _ = self.found_with_shards([old], names="abc")
         name = self.shards(a)[0]["name"]
-        self.assertRegex(name, "^s-[0-9a-f]{6}$")
+        self.assertEqual(name, "shard-0")
         self.assertIn(
             f"to shard {name} of p", self.ok(a.cli("backend", "add", new[0].address, "--shard", name, "--dry-run"))
         )

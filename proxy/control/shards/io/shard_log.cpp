@@ -20,7 +20,7 @@ void log_roles(const cluster::ClusterMap& map, const cluster::Pool& pool,
                const cluster::Shard& before, const cluster::Shard& shard) {
   const auto log = [&](auto write, std::string_view event, cluster::BackendSerial backend) {
     write(event, {{"pool", pool.spec.name},
-                  {"shard", cluster::shown_shard_name(shard.name)},
+                  {"shard", cluster::shown_shard_name(pool, shard.name)},
                   {"backend", address_in(map, backend)},
                   {"view", shard.view}});
   };
@@ -48,7 +48,7 @@ void log_failover(const cluster::Pool& pool, const cluster::Loss& loss, bool is_
                    : loss.former.run_id.empty() ? "loss"
                                                 : "failover",
                    {{"pool", pool.spec.name},
-                    {"shard", cluster::shown_shard_name(loss.shard)},
+                    {"shard", cluster::shown_shard_name(pool, loss.shard)},
                     {"number", loss.number},
                     {"cause", cause_text(loss.cause)},
                     {"from", loss.former_address},

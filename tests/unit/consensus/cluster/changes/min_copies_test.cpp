@@ -143,7 +143,7 @@ TEST_CASE("a pool from cluster version 3 keeps one copy until an operator sets m
 TEST_CASE("min_copies above the servers of a shard is refused, and applies only to keys of all") {
   OneShard one(2);
   one.definition.spec.min_copies = 3;
-  check_refused(one.map, one.definition, "min_copies is 3, but shard s has 2 servers");
+  check_refused(one.map, one.definition, "min_copies is 3, but the shard of ");
   one.definition.spec.consistency = Consistency::kAsync;
   one.set_min_copies(2);
   CHECK(one.shard().min_copies == 1);

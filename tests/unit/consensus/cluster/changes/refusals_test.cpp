@@ -125,7 +125,7 @@ TEST_CASE("a pool with shards has no spares, and a shard has at most four server
   pool = {{.name = "other", .consistency = Consistency::kAsync}};
   for (const std::string name : {"b", "c", "d", "e", "f"})
     pool.backends.push_back({.name = name, .address = name + ":1", .shard = "s"});
-  check_refused(map, pool, "shard s can have at most 4 servers");
+  check_refused(map, pool, " can have at most 4 servers");
 }
 
 TEST_CASE("the numbers and the notes of a shard are bounded") {

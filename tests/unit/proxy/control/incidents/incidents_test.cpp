@@ -254,7 +254,7 @@ TEST_CASE("a shard waits for its failover, and is down if the failover does not 
   CHECK(scene.incidents().active.empty());
   scene.fail(1);
   CHECK(scene.incident().what ==
-        "has only one copy of shard " + cluster::shown_shard_name("127.0.0.1:1"));
+        "has only one copy of shard " + cluster::hashed_shard_name("127.0.0.1:1"));
   CHECK(scene.incident(6000).kind == IncidentKind::kUnavailable);
   scene.fail(4);
   CHECK(scene.incidents().active.size() == 2);
@@ -269,7 +269,7 @@ TEST_CASE("without a leader, a dead replica stops the writes that wait for it") 
     CHECK(scene.incidents().worst_of("p")->what ==
           (consistency == cluster::Consistency::kAll
                ? "cannot confirm writes of all keys"
-               : "has only one copy of shard " + cluster::shown_shard_name("127.0.0.1:1")));
+               : "has only one copy of shard " + cluster::hashed_shard_name("127.0.0.1:1")));
   }
 }
 
