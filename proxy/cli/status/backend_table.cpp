@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <ostream>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -128,8 +129,13 @@ constexpr Column kNarrowColumns[] = {kPool,    {"NAME", own_name_cell},
                                      kMedian,  kTail,
                                      kSince};
 /// These columns leave in this order while the table is too wide.
-constexpr std::array<std::string_view, 6> kDispensable = {"P50",   "LAG-MS", "ZONE",
-                                                          "SLOTS", "NAME",   "ROLE"};
+constexpr std::array<std::string_view, 9> kDispensable = {"P50", "LAG-MS", "ZONE",  "SLOTS", "NAME",
+                                                          "P99", "SINCE",  "REQ/S", "ERR/S"};
+/// These columns leave if no backend has a value.
+constexpr std::array<std::string_view, 6> kOptional = {"P50",   "LAG-MS", "ZONE",
+                                                       "SLOTS", "NAME",   "ROLE"};
+/// An IPv4 address or a short name with its port is never longer.
+constexpr size_t kLongestWholeAddress = 32;
 constexpr std::string_view kReasonHeading = "REASON";
 
 std::vector<BackendRow> backend_rows(const admin::StatusReply& status) {
@@ -158,7 +164,7 @@ std::vector<Cells> narrow_columns(const std::vector<BackendRow>& rows) {
     Cells cells = {column.heading};
     for (const BackendRow& row : rows) cells.push_back(column.of(row));
     const bool is_empty = static_cast<size_t>(std::ranges::count(cells, "-")) == rows.size();
-    const bool stays = std::ranges::count(kDispensable, column.heading) == 0;
+    const bool stays = std::ranges::count(kOptional, column.heading) == 0;
     if (stays || !is_empty) columns.push_back(std::move(cells));
   }
   for (const std::string_view heading : kDispensable) {
@@ -168,12 +174,21 @@ std::vector<Cells> narrow_columns(const std::vector<BackendRow>& rows) {
   return columns;
 }
 
-std::string replicas_text(const admin::ShardReply& shard) {
-  std::string text;
-  for (const admin::ReplicaReply& replica : shard.replicas) {
-    text += fmt::format("{}{} ({})", text.empty() ? "" : ", ", replica.address, replica.stage.name);
+/// Returns the fewest labels of `address` with which no other one of `all` begins.
+std::string short_address(const std::string& address, const std::set<std::string>& all) {
+  const bool is_name = !address.starts_with("unix:") && !address.starts_with('[');
+  if (!is_name || address.size() <= kLongestWholeAddress) return address;
+  for (size_t dot = address.find('.'); dot != std::string::npos; dot = address.find('.', dot + 1)) {
+    const std::string start = address.substr(0, dot + 1);
+    const auto next = std::next(all.lower_bound(start));
+    if (next == all.end() || !next->starts_with(start)) return address.substr(0, dot);
   }
-  return text.empty() ? "-" : text;
+  return address;
+}
+
+std::string replica_text(const admin::ShardReply& shard, size_t number) {
+  if (number >= shard.replicas.size()) return "-";
+  return fmt::format("{} ({})", shard.replicas[number].address, shard.replicas[number].stage.name);
 }
 
 std::string shard_note(const admin::ShardReply& shard) {
@@ -189,7 +204,39 @@ std::string failover_date(const admin::FailoverReply& failover) {
   return base::format_date(std::chrono::sys_seconds(std::chrono::seconds(*failover.time)));
 }
 
+void write_below(std::string_view text, std::ostream& out) {
+  constexpr std::string_view kIndent = "    ";
+  for (const std::string& line : wrapped(text, kColumns - kIndent.size()))
+    out << kIndent << line << "\n";
+}
+
 }  // namespace
+
+bool shorten_addresses(admin::StatusReply& status) {
+  std::vector<std::string*> addresses;
+  for (admin::PoolReply& pool : status.pools) {
+    for (admin::BackendReply& backend : pool.backends) {
+      if (backend.name == backend.address) addresses.push_back(&backend.name);
+      addresses.push_back(&backend.address);
+    }
+    for (admin::ShardReply& shard : pool.shards) {
+      addresses.insert(addresses.end(), {&shard.primary, &shard.failover_target});
+      for (admin::ReplicaReply& replica : shard.replicas) addresses.push_back(&replica.address);
+    }
+    if (pool.sharding) addresses.push_back(&pool.sharding->address);
+    if (!pool.failovers) continue;
+    for (admin::FailoverReply& one : pool.failovers->newest)
+      addresses.insert(addresses.end(), {&one.from, &one.to});
+  }
+  std::set<std::string> all;
+  for (const std::string* address : addresses) all.insert(*address);
+  bool has_changed = false;
+  for (std::string* address : addresses) {
+    const std::string whole = std::exchange(*address, short_address(*address, all));
+    has_changed = has_changed || whole != *address;
+  }
+  return has_changed;
+}
 
 Table wide_backend_table(const admin::StatusReply& status) {
   Cells headings;
@@ -204,7 +251,6 @@ Table wide_backend_table(const admin::StatusReply& status) {
 }
 
 void write_backend_table(const admin::StatusReply& status, std::ostream& out) {
-  constexpr std::string_view kIndent = "    ";
   const std::vector<BackendRow> rows = backend_rows(status);
   const std::vector<Cells> columns = narrow_columns(rows);
   std::vector<size_t> widths;
@@ -223,9 +269,34 @@ void write_backend_table(const admin::StatusReply& status, std::ostream& out) {
       continue;
     }
     out << line << "below:\n";
-    for (const std::string& part : wrapped(reason, kColumns - kIndent.size())) {
-      out << kIndent << part << "\n";
+    write_below(reason, out);
+  }
+}
+
+void write_fitted(Table table, std::ostream& out) {
+  if (table.rows.empty()) return;
+  table.rows.insert(table.rows.begin(), table.heading);
+  std::vector<size_t> widths;
+  for (size_t i = 0, used = 0; i < table.heading.size(); ++i) {
+    size_t width = 0;
+    for (const Table::Row& row : table.rows) width = std::max(width, row[i].size());
+    if (i > 0 && used + width > kColumns) break;
+    used += widths.emplace_back(width + 2);
+  }
+  out << "\n";
+  for (const Table::Row& row : table.rows) {
+    std::string line;
+    std::string rest;
+    for (size_t i = 0; i < row.size(); ++i) {
+      if (i < widths.size()) {
+        line += fmt::format("{:{}}", row[i], widths[i]);
+      } else if (&row != &table.rows.front() && !row[i].empty() && row[i] != "-") {
+        rest += fmt::format("{}{}: {}", rest.empty() ? "" : "; ", table.heading[i], row[i]);
+      }
     }
+    line.erase(line.find_last_not_of(' ') + 1);
+    if (!line.empty()) out << line << "\n";
+    if (!rest.empty()) write_below(rest, out);
   }
 }
 
@@ -235,7 +306,9 @@ void write_shards(const admin::StatusReply& status, std::ostream& out) {
   for (const admin::PoolReply& pool : status.pools) {
     for (const admin::ShardReply& shard : pool.shards) {
       shards.add({pool.name, shard.name, std::to_string(shard.view), shard.primary,
-                  replicas_text(shard), std::to_string(shard.copies), shard_note(shard)});
+                  replica_text(shard, 0), std::to_string(shard.copies), shard_note(shard)});
+      for (size_t i = 1; i < shard.replicas.size(); ++i)
+        shards.add({"", "", "", "", replica_text(shard, i), "", ""});
     }
     if (!pool.failovers) continue;
     for (const admin::FailoverReply& one : pool.failovers->newest) {
@@ -243,8 +316,8 @@ void write_shards(const admin::StatusReply& status, std::ostream& out) {
                      one.cause, cell_of(one.from), cell_of(one.to), cell_of(one.lost)});
     }
   }
-  shards.write_section(out);
-  failovers.write_section(out);
+  write_fitted(shards, out);
+  write_fitted(failovers, out);
 }
 
 }  // namespace quorate::cli

@@ -26,6 +26,8 @@ namespace quorate::cli {
 
 namespace {
 
+constexpr const char* kShortNames = "(the whole addresses are in `quorate backend list --wide`)\n";
+
 /// A row of `backend list -o json`.
 struct ListedBackend {
   admin::BackendReply backend;
@@ -111,7 +113,7 @@ void write_default_shards(const admin::StatusReply& status, std::ostream& out) {
     table.add({pool.name, pool.sharding->default_shard, pool.sharding->address,
                config::text_of(pool.sharding->sharded_prefixes)});
   }
-  table.write_section(out);
+  write_fitted(table, out);
 }
 
 void write_warnings(const std::vector<std::string>& lines, std::ostream& err) {
@@ -185,14 +187,15 @@ void write_memory(const admin::MemoryReply& memory, std::ostream& out) {
     clients.add({one.pool, cell_of(client.address), cell_of(one.id), cell_of(client.name),
                  cell_of(client.user), size(one.bytes), one.by_kind.empty() ? "-" : most->first});
   }
-  clients.write_section(out);
+  write_fitted(clients, out);
 }
 
 void write_power_failure_costs(const admin::StatusReply& status, std::ostream& out) {
   const char* before = "\n";
   for (const admin::PoolReply& pool : status.pools) {
-    if (!pool.power_failure.empty())
-      out << std::exchange(before, "") << config::printable(pool.power_failure) << "\n";
+    if (pool.power_failure.empty()) continue;
+    for (const std::string& line : wrapped(config::printable(pool.power_failure), kColumns))
+      out << std::exchange(before, "") << line << "\n";
   }
 }
 
@@ -212,7 +215,7 @@ void write_replication(const admin::StatusReply& status, std::ostream& out) {
     }
     table.add(std::move(cells));
   }
-  table.write_section(out);
+  write_fitted(table, out);
 }
 
 void write_copy_progress(const admin::StatusReply& status, std::ostream& err) {
@@ -275,12 +278,15 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
              cluster.is_leader ? "this one" : cell_of(cluster.leader), cell_of(cluster.term),
              cell_of(cluster.applied), cell_of(cluster.behind), cell_of(cluster.epoch),
              status.version, cell_of(cluster.cluster_version)});
-  table.write_section(out);
+  write_fitted(table, out);
   out << "\n";
   write_traffic(status.fleet, out);
-  write_backend_table(status, out);
-  write_shards(status, out);
-  write_default_shards(status, out);
+  admin::StatusReply shortened = status;
+  const bool has_short_names = shorten_addresses(shortened);
+  write_backend_table(shortened, out);
+  if (has_short_names) out << kShortNames;
+  write_shards(shortened, out);
+  write_default_shards(shortened, out);
   write_replication(status, out);
   write_power_failure_costs(status, out);
   write_listed_prefixes(status, out);
@@ -307,7 +313,10 @@ int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostr
     for (const auto& backend : pool.backends) rows.push_back({backend, pool.name, pool.epoch});
   }
   if (options.form == OutputForm::kTable && !options.is_wide) {
-    write_backend_table(status, out);
+    admin::StatusReply shortened = status;
+    const bool has_short_names = shorten_addresses(shortened);
+    write_backend_table(shortened, out);
+    if (has_short_names) err << kShortNames;
   } else {
     write(wide_backend_table(status), rows,
           options.is_wide && options.form == OutputForm::kLines ? OutputForm::kTable : options.form,

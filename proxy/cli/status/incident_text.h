@@ -12,7 +12,7 @@
 namespace quorate::cli {
 
 /// The output of `status` and `backend list` fits a terminal of this width.
-inline constexpr size_t kColumns = 120;
+inline constexpr size_t kColumns = 100;
 
 void write_incidents(const admin::IncidentsReply& incidents, bool has_colour, std::ostream& out);
 /// Writes a line for each certificate of the status page that expires soon.

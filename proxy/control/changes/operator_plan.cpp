@@ -29,13 +29,16 @@ OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
     return base::Failure{"there is no pool \"" + pool_name + "\""};
   }
   std::vector<const cluster::Backend*> found;
+  std::vector<const cluster::Backend*> by_short_name;  // as `quorate status` shows a long DNS name
+  const bool is_part_of_ip = name.find_first_not_of("0123456789.") == std::string::npos;
   for (const auto& [serial, backend] : map.backends) {
     const bool in_pool = pool_name.empty() || map.pools.at(backend.pool).spec.name == pool_name;
-    const bool named = backend.spec.name == name || backend.spec.address == name;
-    if (in_pool && named && backend.state != cluster::BackendState::kRemoved) {
-      found.push_back(&backend);
-    }
+    if (!in_pool || backend.state == cluster::BackendState::kRemoved) continue;
+    if (backend.spec.name == name || backend.spec.address == name) found.push_back(&backend);
+    if (!is_part_of_ip && backend.spec.address.starts_with(name + "."))
+      by_short_name.push_back(&backend);
   }
+  if (found.empty() && by_short_name.size() == 1) return by_short_name.front();
   // After `pool adopt`, one backend's address may be the name of another one in its pool.
   if (found.size() == 2 && found[0]->pool == found[1]->pool) {
     std::erase_if(found, [&](const cluster::Backend* one) { return one->spec.address != name; });

@@ -103,7 +103,7 @@ class Alone(IncidentTest):
         self.assertRegex(self.ok(self.cli(proxy, "backend", "list")), rf"{locked.address}.*\twrong password")
         table = self.on_terminal(proxy, "backend", "list")
         self.assertRegex(table, r"(?s)\APOOL .*SINCE +REASON.*WRONGPASS")
-        self.assertLessEqual(max(map(len, table.splitlines())), 120)
+        self.assertLessEqual(max(map(len, table.splitlines())), 100)
 
         with open(proxy.config) as file:
             self.write(proxy.config, file.read().replace('"wrong"', '"secret"'))
