@@ -28,6 +28,7 @@ namespace quorate::common {
 
 namespace {
 
+std::atomic<bool> first_start{false};
 std::atomic<bool> as_json{false};
 
 /// An open log file, or nullptr for standard error.
@@ -251,6 +252,10 @@ void log_info(std::string_view event, std::initializer_list<LogField> fields) {
 void log_warn(std::string_view event, std::initializer_list<LogField> fields) {
   log(spdlog::level::warn, event, fields);
 }
+void log_warn_after_start(std::string_view event, std::initializer_list<LogField> fields) {
+  (first_start ? log_info : log_warn)(event, fields);
+}
+void set_first_start(bool is_first_start) { first_start = is_first_start; }
 void log_error(std::string_view event, std::initializer_list<LogField> fields) {
   log(spdlog::level::err, event, fields);
 }

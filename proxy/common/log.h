@@ -38,6 +38,10 @@ void log_debug(std::string_view event, std::initializer_list<LogField> fields = 
 void log_info(std::string_view event, std::initializer_list<LogField> fields = {});
 void log_warn(std::string_view event, std::initializer_list<LogField> fields = {});
 void log_error(std::string_view event, std::initializer_list<LogField> fields = {});
+/// Like log_warn(), for what also happens while the parts of a new cluster come up one by one. The
+/// level is info during the first start (IncidentDebouncer), so an incident must tell what lasts.
+void log_warn_after_start(std::string_view event, std::initializer_list<LogField> fields = {});
+void set_first_start(bool is_first_start);
 /// Like log_info(), but log.level does not hide the line.
 void log_always(std::string_view event, std::span<const LogField> fields);
 

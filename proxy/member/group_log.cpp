@@ -29,8 +29,8 @@ std::string_view name_of(const group::Event& event) {
 }
 
 bool is_warning(group::EventKind kind) {
-  return kind == group::EventKind::kHeld || kind == group::EventKind::kProtocol ||
-         kind == group::EventKind::kUpgradeNeeded || kind == group::EventKind::kRejected;
+  return kind == group::EventKind::kProtocol || kind == group::EventKind::kUpgradeNeeded ||
+         kind == group::EventKind::kRejected;
 }
 
 /// The incident list tells of leaders and of backends in its own lines.
@@ -49,9 +49,10 @@ bool is_detail(const group::Event& event, bool is_history) {
 }  // namespace
 
 void log_event(const group::Event& event, bool is_history) {
-  const auto log = is_detail(event, is_history) ? common::log_debug
-                   : is_warning(event.kind)     ? common::log_warn
-                                                : common::log_info;
+  const auto log = is_detail(event, is_history)            ? common::log_debug
+                   : event.kind == group::EventKind::kHeld ? common::log_warn_after_start
+                   : is_warning(event.kind)                ? common::log_warn
+                                                           : common::log_info;
   log(name_of(event), {{"what", event.text}});
 }
 

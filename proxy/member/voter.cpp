@@ -184,7 +184,9 @@ PeerPort::Upcalls Voter::port_upcalls() {
     restrict_observer(connection);
   };
   upcalls.on_observer_message = [this](group::ConnectionId connection, std::string_view bytes) {
-    return group_ && group_->on_observer_message(connection, bytes, monotonic_now());
+    // An observer may come before the cluster is founded. It then tries again.
+    if (!group_) port_->close_observer(connection);
+    return !group_ || group_->on_observer_message(connection, bytes, monotonic_now());
   };
   upcalls.on_observer_lost = [this](group::ConnectionId connection) {
     if (group_) group_->on_observer_lost(connection, monotonic_now());
@@ -410,6 +412,8 @@ void Voter::propose_setup() {
   }
   for (const cluster::DescribeMember& one : moved) propose("address of " + one.name, one);
   for (const cluster::DefinePool& seed : seeds_) {
+    // An incident tells of a pool that waits for the cluster version.
+    if (cluster::version_needed_by(seed) > map_->cluster_version) continue;
     if (map_->find_pool(seed.spec.name) == nullptr) propose("pool " + seed.spec.name, seed);
   }
 }
@@ -419,9 +423,9 @@ void Voter::propose(const std::string& what, const cluster::Change& change) {
   request(change, [this, what](const group::Outcome& outcome) {
     proposing_.erase(what);
     const auto* refused = std::get_if<group::Refused>(&outcome);
-    if (refused != nullptr && refused->reason == group::Refused::Reason::kInvalid) {
-      warn_once(what + ": " + refused->text);
-    }
+    if (refused == nullptr || refused->reason != group::Refused::Reason::kInvalid) return;
+    // Each voter proposes the pools of its file, and only one can be the first.
+    if (refused->text != what + " already exists") warn_once(what + ": " + refused->text);
   });
 }
 

@@ -297,7 +297,8 @@ void BackendTracker::lose(Entry& entry, Reachability reach, EventBatch& batch) {
                          {{"pool", condition.pool},
                           {"backend", condition.address},
                           {"why", condition.failure},
-                          {"drill", drill_field(condition)}}});
+                          {"drill", drill_field(condition)}},
+                         !is_mismatch(condition.failure)});
 }
 
 void BackendTracker::regain(Entry& entry, uint64_t now_ms, EventBatch& batch) {

@@ -25,21 +25,25 @@ TimelineEvent event_about(const Incident& incident, EventKind kind, uint64_t tim
           .member = incident.member};
 }
 
+LogLine line_of(const Incident& incident) {
+  return {incident.severity == Severity::kDown ? EventLevel::kError : EventLevel::kWarn,
+          names_of(incident.kind).began,
+          {{"pool", incident.pool},
+           {"member", incident.member},
+           {"what", incident.what},
+           {"because", incident.why},
+           {"client_data", incident.client_data},
+           {"next", incident.next()},
+           {"incident", incident.id()}},
+          is_usual_at_start(incident.kind)};
+}
+
 void tell_beginning(const Incident& incident, uint64_t time_ms, EventBatch& batch) {
   const bool is_of_member = incident.kind == IncidentKind::kMemberDown;
   TimelineEvent event = event_about(
       incident, is_of_member ? EventKind::kMemberDown : EventKind::kIncidentBegan, time_ms);
-  event.level = incident.severity == Severity::kDown ? EventLevel::kError : EventLevel::kWarn;
+  event.level = batch.lines.emplace_back(line_of(incident)).level;
   event.text = incident.sentence();
-  batch.lines.push_back({event.level,
-                         names_of(incident.kind).began,
-                         {{"pool", incident.pool},
-                          {"member", incident.member},
-                          {"what", incident.what},
-                          {"because", incident.why},
-                          {"client_data", incident.client_data},
-                          {"next", incident.next()},
-                          {"incident", incident.id()}}});
   batch.events.push_back(std::move(event));
 }
 
@@ -61,6 +65,15 @@ void tell_end(const Incident& incident, uint64_t ended_ms, EventBatch& batch) {
 
 }  // namespace
 
+bool is_usual_at_start(IncidentKind kind) {
+  using enum IncidentKind;
+  constexpr IncidentKind kUsual[] = {
+      kUnavailable, kNotServed,  kMinCopies,   kPrefixRefused,    kDiscovery,    kOneCopy,
+      kFewerCopies, kSilent,     kBackendsOut, kOwnerUnreachable, kSlow,         kRollout,
+      kNoLeader,    kOverloaded, kLinkDown,    kMemberDown,       kProxyImpaired};
+  return std::ranges::count(kUsual, kind) != 0;
+}
+
 void IncidentDebouncer::on_findings(std::vector<Finding> findings, bool is_history, uint64_t now_ms,
                                     EventBatch& batch) {
   std::set<std::string> unhealthy;
@@ -70,6 +83,7 @@ void IncidentDebouncer::on_findings(std::vector<Finding> findings, bool is_histo
     ids.insert(finding.incident.id());
   }
   if (started_ms_ == 0 || now_ms < started_ms_) started_ms_ = now_ms;
+  if (elapsed_ms(started_ms_, now_ms) >= kFirstStartMs) is_first_start_ = false;
   if (is_history || started_ms_ == now_ms) starting_ = unhealthy;
   std::erase_if(starting_, [&](const std::string& pool) { return !unhealthy.contains(pool); });
   for (auto place = entries_.begin(); place != entries_.end();) {
@@ -117,8 +131,11 @@ void IncidentDebouncer::note(Finding finding, bool is_history, uint64_t now_ms, 
   incidents_.active.push_back(std::move(incident));
   if (entry.is_told ? entry.incident.severity <= entry.told
                     : !is_due(entry, finding.certainty, is_history, now_ms)) {
+    if (!is_first_start_ && std::exchange(entry.is_told_as_info, false))
+      batch.lines.push_back(line_of(entry.incident));
     return;
   }
+  entry.is_told_as_info = is_first_start_ && is_usual_at_start(entry.incident.kind);
   entry.told = entry.incident.severity;
   const bool has_worsened = std::exchange(entry.is_told, true);
   tell_beginning(entry.incident, has_worsened ? now_ms : entry.incident.since_ms, batch);

@@ -5,8 +5,12 @@
 // longer while a proxy or a pool starts. An end is logged when the finding has been absent for a
 // moment.
 //
-// Invariant: an incident has either no line, or one at its beginning and one at its end. One that
-// begins as degraded has one more line when it first is down.
+// The proxies, servers and DNS names of a new cluster come up one by one. So during a first start,
+// the incidents that this causes are logged as info. The first start ends when all is well for the
+// first time, or after kFirstStartMs. What is still wrong then is logged again, at its own level.
+//
+// Invariant: an incident has either no line, or one at its beginning and one at its end. It has one
+// more line when it first is down after it began as degraded, and one if it outlasts a first start.
 #pragma once
 
 #include <cstdint>
@@ -21,12 +25,21 @@
 
 namespace quorate::control {
 
+/// Returns true if a healthy start can cause such an incident for a while.
+bool is_usual_at_start(IncidentKind kind);
+
 class IncidentDebouncer {
  public:
   static constexpr uint64_t kSeenWaitMs = 1000;
   static constexpr uint64_t kPassingWaitMs = 2000;
   static constexpr uint64_t kStartWaitMs = 10'000;
   static constexpr uint64_t kEndWaitMs = 500;
+  static constexpr uint64_t kFirstStartMs = 90'000;
+
+  void begin_first_start() { is_first_start_ = true; }
+  /// Notes that all pools serve, and that no incident of a start is left.
+  void end_first_start() { is_first_start_ = false; }
+  bool is_first_start() const { return is_first_start_; }
 
   /// Takes all that is wrong now. With `is_history`, the map may be an old one.
   void on_findings(std::vector<Finding> findings, bool is_history, uint64_t now_ms,
@@ -41,6 +54,7 @@ class IncidentDebouncer {
     uint64_t ended_ms = 0;      ///< 0 while the findings go on
     uint64_t last_sign_ms = 0;  ///< of the last finding
     bool is_told = false;
+    bool is_told_as_info = false;
     Severity told = Severity::kDegraded;  ///< the worst that a line has said
   };
 
@@ -49,6 +63,7 @@ class IncidentDebouncer {
 
   std::map<std::string, Entry> entries_;  ///< by id
   uint64_t started_ms_ = 0;
+  bool is_first_start_ = false;
   /// The pools, and the cluster as "", that have had findings without a break since the start.
   std::set<std::string> starting_;
   IncidentList incidents_;

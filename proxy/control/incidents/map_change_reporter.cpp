@@ -163,7 +163,8 @@ void MapChangeReporter::tell_backend(const cluster::ClusterMap& map, const clust
                           {"backend", address},
                           {"epoch", std::to_string(pool.epoch)},
                           {"seen_by", fmt::format("{}", fmt::join(seen_by, ","))},
-                          {"by", by_operator ? "operator" : ""}}});
+                          {"by", by_operator ? "operator" : ""}},
+                         !by_operator});
   if (!is_ejected) return;
   const std::string cause = by_operator       ? " by an operator"
                             : seen_by.empty() ? ""

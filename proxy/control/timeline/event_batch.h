@@ -14,6 +14,7 @@ struct LogLine {
   EventLevel level = EventLevel::kInfo;
   std::string_view event;                                        ///< a constant
   std::vector<std::pair<std::string_view, std::string>> fields;  ///< empty values are left out
+  bool is_usual_at_start = false;  ///< the level is info during a first start
 };
 
 struct EventBatch {

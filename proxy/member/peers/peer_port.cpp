@@ -394,9 +394,10 @@ void PeerPort::lose(PeerLink& link, const std::string& why) {
     case Purpose::kMember: {
       if (members_.link_of(link.member()) != link.id()) break;
       if (members_.on_lost(link.member(), why, common::monotonic_now()) && upcalls_.name_of) {
-        common::log_warn("no connection to member", {{"member", upcalls_.name_of(link.member())},
-                                                     {"address", link.address()},
-                                                     {"why", why}});
+        common::log_warn_after_start("no connection to member",
+                                     {{"member", upcalls_.name_of(link.member())},
+                                      {"address", link.address()},
+                                      {"why", why}});
       }
       if (was_established && upcalls_.on_member_lost) upcalls_.on_member_lost(link.member());
       if (!was_established && upcalls_.on_member_failed)
@@ -407,7 +408,8 @@ void PeerPort::lose(PeerLink& link, const std::string& why) {
     }
     case Purpose::kVoter:
       if (std::exchange(voter_problems_[link.address()], why) != why) {
-        common::log_warn("no connection to voter", {{"address", link.address()}, {"why", why}});
+        common::log_warn_after_start("no connection to voter",
+                                     {{"address", link.address()}, {"why", why}});
       }
       if (upcalls_.on_voter_lost) upcalls_.on_voter_lost(link.address() + ": " + why);
       break;

@@ -72,6 +72,24 @@ double runnable_threads_per_core() {
   return runnable / cores;
 }
 
+/// Returns true if each server has answered and is in use, and no incident of a start is left.
+bool has_started(const relay::ServingPlan& plan, const BackendTracker& backends,
+                 const IncidentList& incidents) {
+  const auto is_unchecked = [&](const auto& backend) {
+    const BackendCondition* condition = backend != nullptr ? backends.find(backend->id) : nullptr;
+    return condition != nullptr && condition->reach == Reachability::kUnknown;
+  };
+  const auto is_of_start = [](IncidentKind kind) {
+    return kind != IncidentKind::kOverloaded && is_usual_at_start(kind);
+  };
+  const auto is_healthy = [&](const auto& pool) {
+    return pool == nullptr || backends.is_healthy(pool->id);
+  };
+  return std::ranges::all_of(plan.pools, is_healthy) &&
+         std::ranges::none_of(plan.backends, is_unchecked) &&
+         std::ranges::none_of(incidents.active, is_of_start, &Incident::kind);
+}
+
 }  // namespace
 
 uint64_t IncidentTracker::now_ms() const { return cluster_time_ms(from_.facts); }
@@ -86,6 +104,9 @@ void IncidentTracker::set_membership(member::Membership& membership) {
   config_file_ = std::filesystem::absolute(from_.config_file, error).string();
   if (error) config_file_ = from_.config_file;
   has_caught_up_ = !from_.settings.cluster.grouped();
+  // A member that has run before has its saved map by now.
+  if (!has_caught_up_ && !from_.topology.map().cluster) debouncer_.begin_first_start();
+  common::set_first_start(debouncer_.is_first_start());
 }
 
 void IncidentTracker::on_group_events(const std::vector<group::Event>& events) {
@@ -373,6 +394,12 @@ const IncidentList& IncidentTracker::fresh_incidents() {
   debouncer_.on_findings(assess(situation, shares_), !has_caught_up_, situation.now_ms, batch_);
   readiness_.on_incidents(incidents(), situation);
   publish();
+  if (debouncer_.is_first_start() && has_caught_up_ &&
+      has_started(situation.plan, backends_, incidents())) {
+    debouncer_.end_first_start();
+    common::log_info("first start ended");
+  }
+  common::set_first_start(debouncer_.is_first_start());
   is_stale_ = false;
   assessed_ms_ = situation.now_ms;
   return incidents();
@@ -386,6 +413,7 @@ void IncidentTracker::publish() {
     for (auto& [name, value] : line.fields) {
       if (!value.empty()) fields.emplace_back(name, std::move(value));
     }
+    if (line.is_usual_at_start && debouncer_.is_first_start()) line.level = EventLevel::kInfo;
     common::log_at(log_level_of(line.level), line.event, fields);
   }
   batch_ = {};

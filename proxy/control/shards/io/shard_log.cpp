@@ -93,10 +93,11 @@ void log_shard_changes(const cluster::ClusterMap* before, const cluster::Cluster
     for (const auto& [number, backend] : map.backends) {
       if (backend.pool != serial || backend.join_refusal.text.empty()) continue;
       if (before != nullptr && was_logged(*before, backend)) continue;
-      common::log_warn("server cannot join", {{"pool", pool.spec.name},
-                                              {"backend", backend.spec.address},
-                                              {"why", backend.join_refusal.text},
-                                              {"failed_joins", backend.join_refusal.failed_joins}});
+      common::log_warn_after_start("server cannot join",
+                                   {{"pool", pool.spec.name},
+                                    {"backend", backend.spec.address},
+                                    {"why", backend.join_refusal.text},
+                                    {"failed_joins", backend.join_refusal.failed_joins}});
     }
   }
 }

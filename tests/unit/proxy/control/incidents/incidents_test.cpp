@@ -417,6 +417,20 @@ TEST_CASE("the log has no line for a cluster that is only starting, or electing"
         "this proxy gets no more changes from its cluster: the disk failed");
 }
 
+TEST_CASE("an incident that outlasts the first start is logged once more") {
+  IncidentScene scene(1);
+  scene.debouncer.begin_first_start();
+  scene.condition = {.is_alone = false, .has_leader = false};
+  scene.incidents();
+  scene.incidents(IncidentDebouncer::kFirstStartMs - 1);
+  CHECK((scene.debouncer.is_first_start() && scene.batch.lines.at(0).is_usual_at_start));
+  CHECK(scene.log() == "majority lost");
+  scene.incidents(1);
+  scene.incidents(1);
+  CHECK((!scene.debouncer.is_first_start() && scene.batch.lines.at(0).level != EventLevel::kInfo));
+  CHECK(scene.log() == "majority lost");
+}
+
 TEST_CASE("the timeline is in order, and bounded") {
   Timeline timeline;
   for (uint64_t time = 2; time <= Timeline::kMaxEvents + 1; ++time)

@@ -84,8 +84,8 @@ class IncidentScene {
                               .connections = connections,
                               .config_file = "q.toml",
                               .now_ms = now_ms};
-    debouncer_.on_findings(assess(situation, shares_), false, now_ms, batch);
-    return debouncer_.incidents();
+    debouncer.on_findings(assess(situation, shares_), false, now_ms, batch);
+    return debouncer.incidents();
   }
   /// Returns the only incident.
   Incident incident(uint64_t ms = 0) {
@@ -114,12 +114,12 @@ class IncidentScene {
   std::map<uint64_t, uint64_t> epoch_seen_ms;
   std::map<cluster::BackendId, ConnectionUse> connections;
   EventBatch batch;
+  IncidentDebouncer debouncer;
 
  private:
   config::Settings settings_;
   PlanBuilder builder_;
   KeyShares shares_;
-  IncidentDebouncer debouncer_;
 };
 
 }  // namespace quorate::control::testing
