@@ -199,6 +199,8 @@ constexpr Example kExamples[] = {
      "Install the completion for bash."},
     {"quorate manual /usr/local/share/man/man1",
      "Install the man pages without a package."},
+    {"quorate help apply",
+     "Print the same as quorate apply --help."},
     {"quorate version",
      "Print the release and its commit."},
 };

@@ -44,7 +44,7 @@ std::vector<CommandGroup> command_groups() {
       {"Recovery",
        {"backup", "restore", "drill", "script", "debug", "backend eject", "pool unpause",
         "pool recover", "pool acknowledge", "pool adopt", "member recover"}},
-      {"Other", {"token", "health", "completion", "version"}},
+      {"Other", {"token", "health", "help", "completion", "version"}},
   };
 }
 
@@ -175,12 +175,33 @@ int write_man_pages(const CLI::App& app, const std::filesystem::path& folder) {
   return kExitOk;
 }
 
+int write_help(const CLI::App& app, const std::vector<std::string>& words) {
+  const CLI::App* command = &app;
+  for (const std::string& word : words) {
+    const auto found =
+        command->get_subcommands([&](const CLI::App* one) { return one->check_name(word); });
+    if (found.empty()) {
+      std::cerr << "quorate: there is no command \"" << words_of(*command) << " " << word << "\"\n";
+      return kExitUsage;
+    }
+    command = found.front();
+  }
+  std::cout << command->get_formatter()->make_help(command, words_of(*command),
+                                                   CLI::AppFormatMode::Normal);
+  return kExitOk;
+}
+
 }  // namespace
 
 void set_help_format(CLI::App& app) { app.formatter(std::make_shared<HelpFormat>()); }
 
 void add_manual_commands(CLI::App& app, int& result) {
   const auto word = std::make_shared<std::string>();
+  auto* help = app.add_subcommand("help", "print the help of a command");
+  const auto words = std::make_shared<std::vector<std::string>>();
+  help->add_option("command", *words, "such as apply, or backend add");
+  help->callback([&app, &result, words] { result = write_help(app, *words); });
+
   auto* completion = app.add_subcommand("completion", "print the completion script for a shell");
   completion->add_option("shell", *word, "the shell")
       ->required()

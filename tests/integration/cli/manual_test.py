@@ -102,6 +102,13 @@ class Groups(Test):
             self.assertIn("list", groups["Daily work"])
             self.assertNotIn("Subcommands", groups, "see command_groups() in proxy/cli/manual/manual_commands.cpp")
 
+    def test_the_command_help_prints_what_the_option_prints(self):
+        for words in ((), ("apply",), ("backend",), ("pool", "rule", "add")):
+            done = run(QUORATE, "help", *words)
+            self.assertEqual((done.returncode, done.stdout), (0, run(QUORATE, *words, "--help").stdout))
+        done = run(QUORATE, "help", "pool", "aply")
+        self.assertEqual((done.returncode, done.stderr), (2, 'quorate: there is no command "quorate pool aply"\n'))
+
     def test_a_hidden_command_has_its_own_help_and_is_listed_nowhere(self):
         self.assertEqual(run(QUORATE, "manual", self.path("man")).returncode, 0)
         for hidden in HIDDEN:
