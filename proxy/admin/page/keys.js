@@ -77,7 +77,7 @@ export function showKeys() {
   if (!feed.value) return show(byId('keys-view'));
   show(byId('keys-view'), h('div.keys',
     ranking('hot_keys', 'rate', hotLimit, ['Hot key', 'Pool', 'Backend', '#Requests/s', '#Share'],
-      one => [h('code', one.backend ?? '–'), count(one.rate), percent(one.share)], 'No key was used in the last minute.'),
+      one => [h('code', one.backend ?? '–'), count(one.rate), percent(one.share)], 'No key was hot in the last minute.'),
     ranking('large_keys', 'bytes', largeLimit, ['Large key', 'Pool', 'Command', '#Size'],
       one => [one.command, bytes(one.bytes)], 'No large key was seen in the last minute.')), nearCacheAdvice());
 }

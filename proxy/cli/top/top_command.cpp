@@ -87,7 +87,12 @@ std::vector<TopSection> sections_of(const admin::TopReply& top) {
 std::string footer_of(const admin::TopReply& top) {
   if (!top.keys_shown)
     return "Keys are shown only to operators, and to the proxy's user on its host.\n";
-  std::string lines;
+  const auto has_keys = [](const admin::TopPoolReply& pool) {
+    return pool.keys && !(pool.keys->hot_keys.empty() && pool.keys->large_keys.empty());
+  };
+  std::string lines = std::ranges::any_of(top.pools, has_keys)
+                          ? ""
+                          : "No key was hot or large in the last minute.\n";
   for (const admin::TopPoolReply& pool : top.pools) {
     for (const auto& advice : pool.near_cache_advice) {
       lines += fmt::format(

@@ -17,6 +17,10 @@ namespace quorate::control {
 namespace {
 
 constexpr size_t kMaxAdvisedKeys = 3;
+constexpr uint64_t kBytesOfLargeKey = 10 * 1024;
+
+/// A key is hot if it has a notable share of a pool that is in real use, or a high rate by itself.
+bool is_hot(double rate, double share) { return rate >= 1000 || (rate >= 10 && share >= 0.01); }
 
 /// Returns nullptr if a rule names a pool that this proxy does not serve.
 const relay::PoolPlan* pool_with_key(const relay::ServingPlan& plan, const relay::PoolPlan& pool,
@@ -59,8 +63,8 @@ std::vector<admin::TopPoolReply::Advice> advise_on_near_cache(
   size_t added = 0;
   for (const Top::HotKey& hot : hot_keys) {
     const relay::PoolPlan* holder = pool_with_key(plan, pool, hot.start);
-    if (!hot.suits_near_cache || !hot.is_whole || holder == nullptr ||
-        !may_add_to_near_cache(*holder, hot.start) ||
+    if (!hot.suits_near_cache || !is_hot(hot.rate, hot.share) || !hot.is_whole ||
+        holder == nullptr || !may_add_to_near_cache(*holder, hot.start) ||
         holder->policies.near_cache_prefixes.size() + added >= cluster::kMaxListedPrefixes) {
       continue;
     }
@@ -88,6 +92,7 @@ admin::TopPoolReply::Keys top_keys(const relay::ServingPlan& plan, const std::st
   for (const auto* hot : traffic.top_keys(Traffic::Kind::kHotKey, pool, Top::kShownKeys)) {
     const auto& [key, counts] = *hot;
     const double share = counts.rate() < all_uses ? counts.rate() / all_uses : 1;
+    if (!is_hot(counts.rate(), share)) continue;
     const auto backend = served != nullptr && !key.detail.empty()
                              ? backend_of_hot_key(plan, *served, key.detail)
                              : std::nullopt;
@@ -98,6 +103,7 @@ admin::TopPoolReply::Keys top_keys(const relay::ServingPlan& plan, const std::st
   }
   for (const auto* large : traffic.top_keys(Traffic::Kind::kLargeKey, pool, Top::kShownKeys)) {
     const TrafficLabel& key = large->first;
+    if (key.number < kBytesOfLargeKey) continue;
     keys.large_keys.push_back({.key = key.name, .bytes = key.number, .command = key.detail});
   }
   return keys;

@@ -68,11 +68,11 @@ class Shown(IncidentTest):
         # Only the first 128 commands of a pool are sure to be samples. Those of MGET count for each key.
         with Resp(proxy.address()) as client:
             client.ask_all(
-                [("MGET", *[key] * 5) for key in (odd, "listed", "written", b"bad\x1b\xff") for _ in range(21)]
-                + [("SET", "written", 1)] * 21
+                [("MGET", *[key] * 50) for key in (odd, "listed", "written", b"bad\x1b\xff") for _ in range(21)]
+                + [("MSET", *["written", 1] * 10)] * 21
             )
         with Resp(proxy.address("random")) as client:
-            client.ask_all([("GET", "hot")] * 120)
+            client.ask_all([("GET", "hot")] * 1200)
         text = wait_until(
             lambda: re.search(r"(?s)random +.* - +hot\n.*near_cache_prefixes", shown := self.cli(proxy, "top").stdout)
             and shown,

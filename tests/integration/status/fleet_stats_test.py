@@ -53,8 +53,8 @@ class Fleet(IncidentTest):
         at_c, at_y = self.client(c), self.client(y)
 
         def shows_all(member, keys):
-            at_c.ask("GET", "of-c")
-            at_y.ask("STRLEN", "of-y")
+            at_c.ask_all([["GET", "of-c"]] * 100)
+            at_y.ask_all([["STRLEN", "of-y"]] * 100)
             top = page(member.proxy, "top", member.proxy.token())
             (shown,) = top["pools"]
             rates = {one["name"]: one["stats"]["rate"] for one in top["fleet"]["proxies"]}

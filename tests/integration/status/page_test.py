@@ -176,7 +176,7 @@ class PageTest(ClusterTest):
             near_cache_max_staleness="10s",
         )
         with Resp(proxy.address()) as client:
-            client.ask_all([("MGET", "l:1"), ("SET", "l:1", 1), ("SET", MARKUP, 1), *[("GET", MARKUP)] * 500])
+            client.ask_all([("MGET", "l:1"), ("SET", "l:1", 1), ("SET", MARKUP, 1), *[("GET", MARKUP)] * 5000])
             wait_until(lambda: client.ask("GET", "n:1") or proxy.metric("quorate_near_cache_hits_total"), "a hit")
         tab = self.page(proxy)
         self.assertRegex(tab.text("#pools .near-cache"), r"hit rate .*[1-9][\d.]* % since the start")

@@ -202,6 +202,7 @@ class Shown(ShardsTest):
         )
         self.assertEqual(pool["hot_keys"][0]["key"], r"hot\x1b[2J\x0a\xff\x20<b>")
         self.assertEqual((pool["large_keys"][0]["key"], pool["large_keys"][0]["command"]), ("large", "set"))
+        self.assertEqual((len(pool["hot_keys"]), len(pool["large_keys"])), (1, 1))
         self.assertAlmostEqual(pool["large_keys"][0]["bytes"], 200_000, delta=100)
         self.assertEqual(pool["commands"][0]["name"], "get")
         text = self.ok(self.top(proxy))
@@ -256,7 +257,8 @@ class Shown(ShardsTest):
         self.assertLess(len(lines), 12)
         self.assertLess(max(map(len, lines)), 60)
         self.assertTrue(any(line.startswith("BACKEND") for line in lines), lines)
-        self.assertRegex(lines[-1], r"^\(\d+ more\)$")
+        self.assertRegex(lines[-2], r"^\(\d+ more\)$")
+        self.assertEqual(lines[-1], "No key was hot or large in the last minute.")
 
 
 if __name__ == "__main__":
