@@ -139,6 +139,7 @@ struct BackendCounters {
   uint64_t timed_out = 0;         ///< reads not answered in time
   uint64_t retried = 0;           ///< reads sent a second time
   uint64_t connects = 0;          ///< connections that became ready
+  uint64_t own_requests = 0;      ///< those of `requests` that no client has caused
   uint64_t reply_mismatches = 0;  ///< times that replies did not match their requests
   uint64_t connect_failures = 0;
   uint64_t connections_lost = 0;
@@ -204,7 +205,8 @@ struct PoolCounters {
   uint64_t clients_refused = 0;  ///< above max_clients, or without memory
   uint64_t clients_cut_off = 0;  ///< closed because too much was held for them
   uint64_t commands = 0;
-  uint64_t own_errors = 0;  ///< error replies that this proxy made itself
+  uint64_t canary_commands = 0;  ///< those of `commands` that a drill has sent
+  uint64_t own_errors = 0;       ///< error replies that this proxy made itself
   uint64_t bytes_in = 0;
   uint64_t bytes_out = 0;
   uint64_t auth_failures = 0;                 ///< logins with a wrong user or password

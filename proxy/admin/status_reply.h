@@ -74,6 +74,9 @@ struct BackendReply {
   uint64_t connections = 0;
   uint64_t requests = 0;
   StatsReply stats{};
+  /// What the server has told last. An observer does not ask.
+  std::optional<uint64_t> memory_bytes{};
+  std::optional<uint64_t> max_memory_bytes{};  ///< 0 without a limit
 
   JSON_FIELDS(address, name, state, only_if(since_ms, in_use), only_if(since_ms, connected),
               only_if(since_ms || !reason.empty(), reason), omit_empty(since_ms),
@@ -85,7 +88,8 @@ struct BackendReply {
               omit_empty(role), omit_empty(lag_bytes), omit_empty(lag_ms), omit_empty(refusal),
               omit_empty(warning), omit_empty(failed_joins), omit_empty(next_attempt_seconds),
               omit_empty(run_id), omit_empty(stands_in_for), omit_empty(version),
-              omit_empty(last_refusal), connections, requests, stats)
+              omit_empty(last_refusal), connections, requests, stats, omit_empty(memory_bytes),
+              omit_empty(max_memory_bytes))
 };
 
 struct ReplicaReply {

@@ -325,6 +325,10 @@ DispatchResult TextDialect::to_one(Session& session, link::Backend& backend, con
   if (pick.result == relay::Pick::kUnavailable) return refuse(session, backend);
   const std::string_view bytes = forwarded_form(request_, frame, text_);
   relay_.requests.forward(session, *link, bytes.data(), bytes.size(), traits_of(request_));
+  if (session.is_canary) [[unlikely]] {
+    ++relay_.pools[session.pool].counters.canary_commands;
+    ++backend.counters.own_requests;
+  }
   if (replicas_.wants(request_.verb <= TextVerb::kGets)) [[unlikely]]
     replicas_.on_request(*link, request_);
   return kDone;

@@ -82,7 +82,8 @@ class AcceptorRequests {
   template <class What>
   void send(const AcceptorRequest& request, cluster::BackendSerial backend,
             const acceptor::Target& target, What&& what) {
-    output_.asked.push_back({add(request), backend, {target, std::forward<What>(what)}});
+    output_.asked.push_back(
+        {add(request), backend, {target, std::forward<What>(what)}, request.about == About::kVote});
   }
 
   /// Sends a request about the operation's key to one replica, and marks its vote as outstanding.

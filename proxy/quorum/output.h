@@ -75,6 +75,7 @@ struct Output {
     RequestId id{};
     cluster::BackendSerial backend{};
     redis::acceptor::Request request;
+    bool is_for_operation = false;  ///< false for checks, sweeps and other work in the background
   };
   struct Ended {
     OperationId id{};

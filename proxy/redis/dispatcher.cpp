@@ -288,7 +288,15 @@ DispatchResult Dispatcher::dispatch_of_canary(const Command& command) {
   // The canaries spell these reads in lower case.
   const bool is_check = command.arguments.front() == command.spec.name;
   session.reads_replicas = relay_.pools[session.pool].plan->reads_from_replicas && !is_check;
-  return dispatch_in_pool(command);  // no rule by prefix covers these keys
+  // No rule by prefix covers these keys. The dispatch counts the command, unless it has to wait.
+  relay::PoolRuntime& pool = relay_.pools[session.pool];
+  const uint64_t before = pool.counters.commands;
+  const DispatchResult result = dispatch_in_pool(command);
+  if (pool.counters.commands == before) return result;
+  ++pool.counters.canary_commands;
+  if (!session.is_quorum() && command.arguments.size() > 1)
+    ++relay_.backends.for_client_key(session, command.arguments[1]).counters.own_requests;
+  return result;
 }
 
 DispatchResult Dispatcher::dispatch_in_pool(const Command& command) {

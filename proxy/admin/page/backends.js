@@ -1,9 +1,9 @@
-// The backends, by pool and zone. A long list begins with the sick ones and is cut short, so the
+// The backends, by pool, and in it by shard or else by zone. A long list begins with the sick ones and is cut short, so the
 // work of an update does not grow with the number of backends that are well.
 import {byId, h, show} from './dom.js';
 import {Limit, note, state} from './pieces.js';
 import {linkTo} from './server.js';
-import {count, counted, latency, length, time} from './words.js';
+import {bytes, count, counted, latency, length, time} from './words.js';
 
 const RANKS = {down: 0, degraded: 1, well: 2, idle: 2};
 const limit = new Limit(36);
@@ -46,14 +46,19 @@ export function describeBackends(pool, incidents) {
     const [level, word] = conditionOf(backend, slowness, incident);
     const why = word === 'slow' ? `${count(slowness)} times as slow as the others`
       : backend.reason || incident?.why;
-    return {backend, pool: pool.name, zone: backend.zone ?? '', level, word, why};
+    const zone = backend.zone ?? '';
+    return {backend, pool: pool.name, zone, group: backend.shard ?? zone, level, word, why};
   });
 }
 
-function roleOf({name, address, shard, role, stands_in_for: place}) {
+function roleOf({name, address, shard, zone, role, stands_in_for: place}) {
   const words = [name !== address && name, place && `stands in for ${place}`];
-  if (shard) words.push(role === 'in-sync' ? 'replica' : role, shard !== name && `shard ${shard}`);
+  if (shard) words.push(role === 'in-sync' ? 'replica' : role, zone && `zone ${zone}`);
   return words.filter(Boolean).join(' · ');
+}
+
+function memoryOf({memory_bytes: used, max_memory_bytes: most}) {
+  return used != null && h('span.memory', {title: 'memory'}, bytes(used), most > 0 && ` of ${bytes(most)}`);
 }
 
 function tile({backend, pool, level, word, why}, nowMs) {
@@ -67,7 +72,7 @@ function tile({backend, pool, level, word, why}, nowMs) {
   };
   return h('li.backend', {key: backend.name, class: level, onclick},
     h('p.name', h('a', {href, draggable: 'false'}, h('code', backend.address)), state(level, word)),
-    h('p.soft.small', roleOf(backend)),
+    h('p.name.soft.small', h('span', roleOf(backend)), memoryOf(backend)),
     h('p.name.small',
       h('span', `${count(rate)}/s · `, h(word === 'slow' ? 'b' : 'span', `p99 ${latency(p99)}`),
         errors > 0 && h('b.state.down', ` · ${count(errors)} errors/s`)),
@@ -84,7 +89,7 @@ function groupBy(list, keyOf) {
   return groups;
 }
 
-const zoneKey = one => `${one.pool} ${one.zone}`;
+const groupKey = one => `${one.pool} ${one.group}`;
 const sickOf = list => list.filter(one => RANKS[one.level] < RANKS.well).length;
 
 function summary(list) {
@@ -93,9 +98,9 @@ function summary(list) {
     (sick > 0 ? `, ${count(sick)} need${sick === 1 ? 's' : ''} attention` : '');
 }
 
-/** Returns the sick backends, and then the others from each zone in turn. */
+/** Returns the sick backends, and then the others from each zone in turn. So shards stay whole. */
 function byUrgency(list) {
-  const ranked = [...groupBy(list, zoneKey).values()].flatMap(
+  const ranked = [...groupBy(list, one => one.backend.shard ? one.pool : groupKey(one)).values()].flatMap(
     zone => zone.sort((a, b) => RANKS[a.level] - RANKS[b.level]).map((one, turn) => ({one, turn})));
   ranked.sort((a, b) => RANKS[a.one.level] - RANKS[b.one.level] || a.turn - b.turn);
   return ranked.map(({one}) => one);
@@ -103,20 +108,20 @@ function byUrgency(list) {
 
 export function showBackends(all, nowMs) {
   const words = byId('filter').value.toLowerCase().split(/\s+/).filter(Boolean);
-  const matching = words.length === 0 ? all : all.filter(({backend, pool, zone, word, why}) => {
-    const text = [backend.address, roleOf(backend), pool, zone, word, why].join(' ').toLowerCase();
+  const matching = words.length === 0 ? all : all.filter(({backend, pool, group, word, why}) => {
+    const text = [backend.address, roleOf(backend), pool, group, word, why].join(' ').toLowerCase();
     return words.every(one => text.includes(one));
   });
   const listed = matching.length > limit.first ? limit.take(byUrgency(matching)) : matching;
-  const zones = groupBy(all, zoneKey);
-  const zoneBox = ([zone, list]) => h('div.zone', {key: zone},
-    (zone || all.length > limit.first) && h('h4.small', zone || 'no zone', ' ',
-      h('span.soft', summary(zones.get(zoneKey(list[0]))))),
+  const groups = groupBy(all, groupKey);
+  const groupBox = ([group, list]) => h('div.group', {key: group},
+    (group || all.length > limit.first) && h('h4.small', group || 'no zone', ' ',
+      h('span.soft', summary(groups.get(groupKey(list[0]))))),
     h('ul', list.map(one => tile(one, nowMs))));
   show(byId('backends-count'), summary(all), words.length > 0 && ` · ${count(matching.length)} found`);
   show(byId('backends-view'),
-    [...groupBy(listed, one => one.pool)].map(([pool, list]) => h('div.zones', {key: pool},
-      h('h3', pool), h('div', [...groupBy(list, one => one.zone)].map(zoneBox)))),
+    [...groupBy(listed, one => one.pool)].map(([pool, list]) => h('div.groups', {key: pool},
+      h('h3', pool), h('div', [...groupBy(list, one => one.group)].map(groupBox)))),
     listed.length === 0 && note(all.length > 0 ? 'No backend matches.' : 'No backend is known.'),
     limit.button(matching.length - listed.length));
 }

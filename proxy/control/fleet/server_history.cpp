@@ -1,12 +1,14 @@
 #include "proxy/control/fleet/server_history.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "backends/memcached/own_requests.h"
 #include "backends/redis/info.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/format.h"
+#include "proxy/control/metrics/metrics_page.h"
 
 namespace quorate::control {
 
@@ -30,6 +32,20 @@ constexpr ServerNumber kServerNumbers[] = {
     {"misses", "keyspace_misses", "get_misses"},
     {"connections", "connected_clients", "curr_connections"},
     {"max_connections", "maxclients", "max_connections"},
+};
+
+struct ServerMetric {
+  std::string_view name;
+  std::string_view number;  ///< in ServerInfo
+  std::string_view help;
+};
+constexpr ServerMetric kServerMetrics[] = {
+    {"quorate_server_memory_bytes", "memory_bytes", "Memory that the server uses."},
+    {"quorate_server_max_memory_bytes", "max_memory_bytes", "The server's limit of memory, or 0."},
+    {"quorate_server_keys", "keys", "Keys or items that the server has."},
+    {"quorate_server_evictions_total", "evictions", "Keys that the server has evicted."},
+    {"quorate_server_hits_total", "hits", "Reads that found their key."},
+    {"quorate_server_misses_total", "misses", "Reads that did not find their key."},
 };
 
 std::string server_text(std::string_view bytes) {
@@ -138,6 +154,25 @@ ConnectionUse ServerHistory::connection_use() const {
           .max = server_number(info_, "max_connections").value_or(0),
           .is_replica = role != info_.texts.end() && role->second == "replica",
           .is_full = is_full};
+}
+
+std::optional<uint64_t> ServerHistory::number(std::string_view name) const {
+  return problem_.empty() ? server_number(info_, name) : std::nullopt;
+}
+
+std::string render_server_metrics(const PolledServers& servers, bool is_compact) {
+  MetricsPage page(is_compact);
+  for (const ServerMetric& metric : kServerMetrics) {
+    page.family(metric.name, metric.help);
+    std::set<std::pair<std::string_view, std::string_view>> seen;  // backends may share a server
+    for (const auto& [id, server] : servers) {
+      const auto& [pool, address, history] = server;
+      const auto value = history->number(metric.number);
+      if (value && seen.emplace(pool, address).second)
+        page.detail(fmt::format("{},backend=\"{}\"", pool_label(pool), escaped(address)), *value);
+    }
+  }
+  return page.take();
 }
 
 struct ServerHistory::Reply {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "consensus/base/result.h"
+#include "consensus/cluster/topology.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/control/metrics/stats.h"
 
@@ -58,6 +59,8 @@ class ServerHistory {
   /// `missing` is the number of proxies that `stats` lacks.
   void add_traffic(const Stats& stats, size_t missing, uint64_t now_ms);
   ConnectionUse connection_use() const;
+  /// Returns a number of ServerInfo, or nullopt if the last reading has failed or lacks it.
+  std::optional<uint64_t> number(std::string_view name) const;
   /// Returns the body of /api/v1/server. After a failure, "info" is the last answer before it.
   std::string json(uint64_t now_ms) const;
 
@@ -87,5 +90,16 @@ class ServerHistory {
   std::deque<InfoPoint> readings_;
   std::deque<TrafficPoint> traffic_;
 };
+
+struct PolledServer {
+  std::string_view pool;
+  std::string_view address;
+  const ServerHistory* history;
+};
+
+using PolledServers = std::map<cluster::BackendId, PolledServer>;
+
+/// Returns the metrics quorate_server_*. A compact page leaves out the samples that are 0.
+std::string render_server_metrics(const PolledServers& servers, bool is_compact);
 
 }  // namespace quorate::control

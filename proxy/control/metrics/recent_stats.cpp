@@ -41,7 +41,8 @@ void RecentStats::read_pools(const relay::ServingPlan& plan,
       if (pool.id >= sums.size()) continue;
       PoolReading& sum = sums[pool.id];
       sum.clients += pool.counters.clients;
-      sum.commands += pool.counters.commands;
+      sum.commands +=
+          pool.counters.commands - std::min(pool.counters.commands, pool.counters.canary_commands);
       for (size_t i = 0; i < pool.counters.failures.size(); ++i) {
         const bool is_clients = link::is_clients_own(static_cast<link::Failure>(i));
         (is_clients ? sum.client_errors : sum.errors) += pool.counters.failures[i];
@@ -70,7 +71,7 @@ void RecentStats::read_backends(const relay::ServingPlan& plan,
       if (backend.id >= sums.size()) continue;
       const link::BackendCounters& counters = backend.counters;
       BackendReading& sum = sums[backend.id];
-      sum.commands += counters.requests;
+      sum.commands += counters.requests - std::min(counters.requests, counters.own_requests);
       sum.errors += counters.unavailable + counters.timed_out + counters.unknown;
       for (size_t i = 0; i < counters.error_replies.size(); ++i) {
         const auto code = static_cast<link::ErrorCode>(i);

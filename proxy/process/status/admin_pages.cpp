@@ -230,7 +230,11 @@ void AdminPages::metrics(bool is_full, Answer answer) {
             control::render_process_metrics(usage, kVersion) +
             render_member_metrics(member_status(), from_.topology.map()) +
             control::render_metrics(from_.topology.plan(), reports, rebalances(), is_compact);
+        // Only one proxy of a cluster has the servers' numbers, so that no sum counts them twice.
+        const bool shows_servers = member_status().leads || !from_.settings.cluster.grouped();
         answer(page + from_.drills.metrics() +
+               control::render_server_metrics(
+                   shows_servers ? from_.fleet.servers() : control::PolledServers(), is_compact) +
                control::render_shard_metrics(from_.topology.map(),
                                              from_.incident_tracker.backends().failing(),
                                              from_.progress, is_compact) +
@@ -279,7 +283,8 @@ void AdminPages::gather_status(bool shows_client_data, Answer answer) {
         .differences = {},
         .config_file = from_.incident_tracker.config_file(),
         .shows_client_data = shows_client_data,
-        .overloaded_observers = membership_->connectivity()->overloaded_observers()};
+        .overloaded_observers = membership_->connectivity()->overloaded_observers(),
+        .servers = from_.fleet.servers()};
     for (const auto& [serial, backend] : from_.topology.map().backends) {
       page.refusals[serial] = from_.admission.refusal_for(serial).value_or("");
     }

@@ -190,6 +190,10 @@ admin::BackendReply backend_reply(const StatusPage& page, const relay::BackendPl
   }
   reply.stats = control::reply_of(
       page.fleet.traffic.of_backend(page.plan.pools[plan.pool]->name, plan.name, plan.label));
+  if (const auto polled = page.servers.find(plan.id); polled != page.servers.end()) {
+    reply.memory_bytes = polled->second.history->number("memory_bytes");
+    reply.max_memory_bytes = polled->second.history->number("max_memory_bytes");
+  }
   return reply;
 }
 

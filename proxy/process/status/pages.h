@@ -8,6 +8,7 @@
 #include "consensus/cluster/reconfiguration.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/fleet/fleet_stats.h"
+#include "proxy/control/fleet/server_history.h"
 #include "proxy/control/fleet/stats_messages.h"
 #include "proxy/control/health/health.h"
 #include "proxy/control/metrics/recent_stats.h"
@@ -57,6 +58,7 @@ struct StatusPage {
   std::string config_file;
   bool shows_client_data = false;  ///< the reader has the token
   std::vector<std::string> overloaded_observers{};
+  control::PolledServers servers{};
 
   std::string json() const;
 };

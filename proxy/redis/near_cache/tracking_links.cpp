@@ -134,6 +134,7 @@ void TrackingLinks::send(link::Backend& backend, std::initializer_list<std::stri
                          const link::Pending& pending) {
   request_.clear();
   wire::append_command(request_, words);
+  ++backend.counters.own_requests;
   relay_.requests.send(backend.tracking_link(), request_, *this, pending);
 }
 

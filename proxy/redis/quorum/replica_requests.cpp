@@ -6,6 +6,7 @@
 #include "backends/wire/known_forms.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
+#include "consensus/cluster/canary_keys.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/redis/drill/faulty_answers.h"
 #include "proxy/redis/quorum/quorum_links.h"
@@ -201,8 +202,10 @@ bool ReplicaRequests::has_unknown_form(const acceptor::Request& request) {
 
 void ReplicaRequests::add(QuorumPool& pool, std::span<const quorum::Output::Asked> requests) {
   for (size_t i = 0; i < requests.size();) {
-    const auto& [id, backend, request] = requests[i++];
+    const auto& [id, backend, request, is_for_operation] = requests[i++];
+    const bool serves_client = is_for_operation && !cluster::is_canary_key(request.target.key);
     Batch& first = batch_for(pool, backend);
+    first.serves_client |= serves_client;
     const auto kind = acceptor::Writes::kind_of(request);
     if (!kind) {
       add(pool, backend, request, id);
@@ -215,6 +218,7 @@ void ReplicaRequests::add(QuorumPool& pool, std::span<const quorum::Output::Aske
            are_same_write(request, requests[i].request);
          ++i) {
       Batch& batch = batch_for(pool, requests[i].backend);
+      batch.serves_client |= serves_client;
       const acceptor::Target& target = requests[i].request.target;
       if (!batch.writes.has_room_for(target)) close_writes(pool, batch);
       batch.writes.add_last_of(first.writes, target, static_cast<uint64_t>(requests[i].id));
@@ -226,6 +230,7 @@ void ReplicaRequests::add(QuorumPool& pool, cluster::BackendSerial backend,
                           const acceptor::Request& request, quorum::RequestId id,
                           base::SlabId listing, uint32_t tag) {
   Batch& batch = batch_for(pool, backend);
+  batch.serves_client |= listing != base::SlabId{};
   const bool is_alone = has_unknown_form(request);
   if (!is_alone && listing == base::SlabId{} && acceptor::Reads::takes(request)) {
     return add_read(pool, batch, request, static_cast<uint64_t>(id), false);
@@ -304,6 +309,7 @@ void ReplicaRequests::send(QuorumPool& pool) {
     link::Link* link = pools_.link_to(pool, batch.backend);
     if (link != nullptr && waits_for_generation(pool, batch, *link)) continue;
     send_requests(pool, batch, link);
+    batch.serves_client = false;
     batch.refusal.reset();
     batch.requests.clear();
     batch.scripts.clear();
@@ -324,6 +330,7 @@ bool ReplicaRequests::waits_for_generation(QuorumPool& pool, Batch& batch, link:
     const bool holds_replies = !distrusts(pool.id);
     if (holds_replies) relay_.sync_markers.add(link, link::SyncPurpose::kCheck);
     send_on_quorum_link(relay_, *this, link, command_, id, 1);
+    ++relay_.backends.of(link).counters.own_requests;
     if (holds_replies) relay_.sync_markers.add(link, link::SyncPurpose::kBatch);
   }
   return batch.bytes.size() <= limits::kRequestHighWater;
@@ -357,6 +364,7 @@ void ReplicaRequests::send_requests(QuorumPool& pool, Batch& batch, link::Link* 
       if (request.is_write) batch.fence.note_sent(open_.find(request.id)->writes, link->opening());
       if (request.is_alone) add_sync_marker();
       send_on_quorum_link(relay_, *this, *link, bytes, request.id, request.replies);
+      if (!batch.serves_client) ++backend.counters.own_requests;
       since_sync += request.values;
       if (request.is_alone || since_sync >= kRequestsPerSync) add_sync_marker();
     }

@@ -104,6 +104,7 @@ class ReplicaRequests final : public Receiver {
     cluster::BackendSerial backend{};
     std::vector<ScriptCall> scripts;
     std::optional<bool> has_room;  ///< the link's state, checked once per turn
+    bool serves_client = false;    ///< otherwise all its requests count as the proxy's own
     std::vector<BatchedRequest> requests;
     std::string bytes;        ///< the encoded `requests`
     acceptor::Writes writes;  ///< these two will follow `requests`

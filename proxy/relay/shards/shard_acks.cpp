@@ -367,6 +367,7 @@ void ShardAcks::send(Link& link, std::initializer_list<std::string_view> words, 
   const wire::ReplyTypes type = opcode == kViewOpcode ? wire::kStringReply : wire::kIntegerReply;
   scratch_.clear();
   wire::append_command(scratch_, words);
+  ++core_.backends.of(link).counters.own_requests;
   core_.requests.send(link, scratch_, receiver_,
                       {.slot = static_cast<uint32_t>(round),
                        .detail = serial_,

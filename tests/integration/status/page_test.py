@@ -136,6 +136,8 @@ class PageTest(ClusterTest):
         )
         (member,) = self.found("a", {"consistency": "async", "backends": [[primary.address, replica.address]]})
         tab = self.page(member)
+        tab.wait_for("#backends .group h4", "shard-0")
+        tab.wait_for("#backends .group", primary.address, replica.address, "of 64 MiB")
         wait_until(lambda: tab.click(".backend") or tab.run("location.hash"), "a click that hits the server")
         tab.wait_for("#server .facts", "of 64 MiB", "Keys", "policy noeviction")
         tab.wait_for("#server .replication", "replica, in sync", "primary of")

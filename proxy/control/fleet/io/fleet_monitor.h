@@ -55,6 +55,8 @@ class FleetMonitor final : public Component {
   CopyProgress copy_progress() const { return copies_.all(); }
   /// An observer knows none.
   std::map<cluster::BackendId, ConnectionUse> connections() const { return servers_.connections(); }
+  /// An observer knows none.
+  PolledServers servers() const { return servers_.polled(); }
   /// Returns the stats of this proxy alone.
   const FleetStats& own() const { return own_; }
   /// Calls `reader` with the body of a route, as refresh() calls `done`. The body is "" for an

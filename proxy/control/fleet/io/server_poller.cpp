@@ -131,6 +131,16 @@ std::map<cluster::BackendId, ConnectionUse> ServerPoller::connections() const {
   return all;
 }
 
+PolledServers ServerPoller::polled() const {
+  PolledServers all;
+  if (!polls_all_) return all;
+  for (const auto& [key, server] : servers_) {
+    if (is_in_pool(*server.plan))
+      all[server.plan->id] = {server.pool, server.plan->label, &server.history};
+  }
+  return all;
+}
+
 void ServerPoller::read(Server& server) {
   if (client_.is_open(server.connection)) return;
   server.asked = common::monotonic_now();

@@ -38,6 +38,9 @@ class ServerPoller {
   PoolDifferences differences(const relay::ServingPlan& plan) const;
   /// Returns the connections of the servers in use. Returns none without `polls_all`.
   std::map<cluster::BackendId, ConnectionUse> connections() const;
+  /// Returns the servers in use, until the next call of on_second(). Returns none without
+  /// `polls_all`.
+  PolledServers polled() const;
   void close() { client_.close(); }
 
  private:
