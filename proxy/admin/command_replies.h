@@ -90,18 +90,22 @@ struct ApplyCheckRequest {
   bool dry_run = false;                   ///< of the `apply`; the check never changes anything
   std::vector<std::string> steps{};       ///< bodies for /api/v1/change
   std::vector<std::string> migrations{};  ///< those that migrate keys, and have had no dry run
+  std::vector<std::string> reloaded_members{};  ///< see process/member_reloads.h
 
-  JSON_FIELDS(fingerprint, reloads, dry_run, steps, migrations)
+  JSON_FIELDS(fingerprint, reloads, dry_run, steps, migrations, omit_empty(reloaded_members))
 };
 
 // The body of a reload has one of these words for each flag.
 inline constexpr const char* kAllowHiddenKeys = "allow-hidden-keys";
 inline constexpr const char* kForcePolicies = "force";
+inline constexpr const char* kIncludeMembers = "members";
 
 struct ReloadRequest {
   bool is_dry_run = false;
   bool allows_hidden_keys = false;  ///< new pools start even if they hide keys
   bool force = false;               ///< see control::refusal_for_policies()
+  bool includes_members = false;    ///< see process/member_reloads.h
+  uint64_t file_hash = 0;           ///< unless 0, a file with another text is refused
 };
 
 /// The body of POST /api/v1/orphans. A request without `id` starts a sweep.

@@ -136,10 +136,15 @@ struct TimelineReply {
 
 struct ReloadReply {
   bool ok = false;
-  std::vector<std::string> changes{};  ///< one line for each change
-  std::string diagnostics{};           ///< warnings and errors about the file
+  std::vector<std::string> changes{};        ///< one line for each change
+  std::string diagnostics{};                 ///< warnings and errors about the file
+  std::vector<std::string> other_members{};  ///< the names of those that do the same
+  /// One line for each other member that takes no part in ReloadRequest::includes_members.
+  std::vector<std::string> refusing_members{};
+  std::vector<std::string> silent_members{};
 
-  JSON_FIELDS(ok, changes, diagnostics)
+  JSON_FIELDS(ok, changes, diagnostics, omit_empty(other_members), omit_empty(refusing_members),
+              omit_empty(silent_members))
 };
 
 }  // namespace quorate::admin

@@ -20,6 +20,7 @@ OrExitCode<admin::ReloadReply> ask_for_reload(const ReloadOptions& options, std:
   const char* path = options.dry_run ? "/api/v1/reload/check" : "/api/v1/reload";
   std::string flags = options.allows_hidden_keys ? admin::kAllowHiddenKeys : "";
   if (options.force) flags.append(" ").append(admin::kForcePolicies);
+  if (options.includes_members) flags.append(" ").append(admin::kIncludeMembers);
   const AdminAnswer answer = admin_post(options.admin, path, flags);
   const auto read = common::read_json<admin::ReloadReply>(answer.text);
   if (!answer.has_reply() || !read.ok()) return base::Failure{report_answer(answer, err)};

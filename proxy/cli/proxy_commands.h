@@ -17,6 +17,7 @@ struct ReloadOptions {
   bool dry_run = false;
   bool allows_hidden_keys = false;  ///< see control/inspection/hidden_keys.h
   bool force = false;               ///< see control::refusal_for_policies()
+  bool includes_members = false;    ///< see process/member_reloads.h
 };
 
 /// Returns the reply to a reload that has succeeded. Otherwise prints why, and returns the exit

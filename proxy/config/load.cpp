@@ -21,6 +21,7 @@ LoadResult load(std::string_view text, std::string_view file_name, const Environ
   Locations locations;
   Settings settings =
       read_settings(document.value().table, scope, environment, findings, locations);
+  const bool is_shared = !locations.is_set("cluster.member") && settings.cluster.grouped();
   // The keys stay in memory also if the file has an error.
   if (settings.has_keys() && !settings.allow_core_dumps && environment.forbid_core_dumps)
     environment.forbid_core_dumps();
@@ -32,7 +33,7 @@ LoadResult load(std::string_view text, std::string_view file_name, const Environ
   assign_profiles(settings);
   run_cross_checks(settings, scope, locations, findings);
   if (findings.has_errors()) return base::Failure{findings.take()};
-  return Loaded{std::move(settings), findings.take()};
+  return Loaded{std::move(settings), findings.take(), is_shared};
 }
 
 LoadResult load_file(const std::string& path, const Environment& environment, Scope scope) {

@@ -19,6 +19,7 @@ namespace quorate::config {
 struct Loaded {
   Settings settings;
   std::vector<Diagnostic> warnings;  ///< valid settings that are probably mistakes
+  bool is_shared = false;            ///< see checks/own_member.h
 };
 
 /// The error holds at least one Severity::kError, and the warnings too, in the order of the file.

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "consensus/base/text.h"
+#include "proxy/config/checks/own_member.h"
 #include "proxy/config/choices.h"
 #include "proxy/config/parser/nearest.h"
 #include "proxy/config/schema.h"
@@ -217,6 +218,7 @@ Settings SettingsReader::read_document(const Table& document, Scope scope) {
         settings.pools.push_back(read_pool(*one));
     }
   }
+  find_own_member(settings.cluster, scope, environment_, locations_, findings_);
   for (PoolSettings& pool : settings.pools) {
     const Entry* entry = document.find("pool")->value.table()->find(pool.name);
     if (pool.discovery == Discovery::kNone && entry->value.table() != nullptr)

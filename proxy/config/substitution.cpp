@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "consensus/base/text.h"
+#include "proxy/config/checks/own_member.h"
 
 namespace quorate::config {
 namespace {
@@ -182,6 +183,7 @@ Environment environment_without_certificates() {
   };
   environment.file = [](const std::string& path) { return read_file(path, kLargestSecret); };
   environment.is_writable_by_all = is_writable_by_all;
+  environment.is_own_host = is_own_host;
   environment.forbid_core_dumps = [] { set_dumpable(false); };
   return environment;
 }

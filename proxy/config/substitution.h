@@ -29,6 +29,8 @@ struct Environment {
   std::function<base::Result<PemFile, std::string>(const std::string& path)> pem_file;
   /// Returns true if every user of the machine may change or replace the file. May be unset.
   std::function<bool(const std::string& path)> is_writable_by_all{};
+  /// Returns true if the host, a name or an IP address, belongs to this machine. May be unset.
+  std::function<bool(const std::string& host)> is_own_host{};
   /// load() calls this if it has read keys that no core dump may have. May be unset.
   std::function<void()> forbid_core_dumps{};
   std::chrono::sys_seconds now{};  ///< for the dates of certificates

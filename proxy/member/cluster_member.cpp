@@ -75,6 +75,7 @@ MemberStatus ClusterMember::status_as(Role role) const {
 void ClusterMember::close() {
   upcalls_ = {};
   requests_.clear();
+  until_close_.reset();
   port_->close();
   timer_.close();
 }

@@ -73,6 +73,8 @@ class ClusterMember : public Membership, public Forwarder {
   std::shared_ptr<const cluster::ClusterMap> map_ = std::make_shared<const cluster::ClusterMap>();
   std::map<group::RequestId, Answer> requests_;
   std::string refused_;  ///< why a member has refused this proxy as too old, or empty
+  /// Tells a callback that others keep whether it may still use this object.
+  std::shared_ptr<void> until_close_ = std::make_shared<bool>();
   bool pumping_ = false;
   bool again_ = false;   ///< the core may have more output
   common::Timer timer_;  ///< the core's deadline

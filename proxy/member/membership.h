@@ -45,6 +45,14 @@ struct NewServer {
   std::string address;
 };
 
+/// Asks a member to reload its file, for `quorate apply`. The flags are admin::ReloadRequest's.
+struct MemberReload {
+  uint64_t file_hash = 0;  ///< the member refuses a file with another text
+  bool is_dry_run = false;
+  bool allows_hidden_keys = false;
+  bool force = false;
+};
+
 /// What the servers of this proxy's file say about earlier clusters.
 struct MarkSearch {
   std::string found{};  ///< a server with the mark of a cluster, and whose data it has; or empty
@@ -97,6 +105,8 @@ struct Upcalls {
   /// Returns why this proxy would send the server no password, or nullopt.
   std::function<std::optional<std::string>(const NewServer&)> refusal_for_login =
       [](const NewServer&) { return std::nullopt; };
+  /// Calls back once, with the JSON of an admin::ReloadReply.
+  std::function<void(const MemberReload&, std::function<void(std::string)>)> reload{};
   /// Asks the servers for their marks, and calls back once.
   std::function<void(std::function<void(MarkSearch)>)> search_marks{};
   PeerUpcalls peers{};

@@ -556,6 +556,12 @@ void Voter::answer_question(uint64_t link, const std::string& text,
   if (const auto* server = std::get_if<NewServer>(&question.value())) {
     return answer(encode_refusal(upcalls_.refusal_for_login(*server)));
   }
+  if (const auto* reload = std::get_if<MemberReload>(&question.value());
+      reload && upcalls_.reload) {
+    return upcalls_.reload(*reload, [answer, open = std::weak_ptr(until_close_)](std::string json) {
+      if (!open.expired()) answer(std::move(json));
+    });
+  }
   JoinAnswer next;
   if (const auto* one = std::get_if<Register>(&question.value())) {
     if (!map_->cluster || !group_->leader())

@@ -197,7 +197,8 @@ void reload(const Call& call) {
   };
   const admin::ReloadRequest request{.is_dry_run = call.request.path.ends_with("/check"),
                                      .allows_hidden_keys = has(admin::kAllowHiddenKeys),
-                                     .force = has(admin::kForcePolicies)};
+                                     .force = has(admin::kForcePolicies),
+                                     .includes_members = has(admin::kIncludeMembers)};
   call.reloader.reload(request, [respond = call.respond](const admin::ReloadReply& reply) {
     respond(json(reply.ok ? 200 : 409, common::write_json(reply) + "\n"));
   });

@@ -54,7 +54,7 @@ std::optional<std::string> MembershipDriver::start(member::Upcalls upcalls, bool
     last_map_.emplace(loop_, cluster.data_dir);
     if (auto map = last_map_->read()) upcalls_.on_map(std::move(map));
   }
-  upcalls_.check_new_pools();
+  if (auto why = upcalls_.check_new_pools()) return why;
   if (!cluster.grouped()) {
     auto standalone = std::make_unique<member::Standalone>(member::random_nonce(), upcalls);
     standalone_ = standalone.get();

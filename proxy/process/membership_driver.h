@@ -38,8 +38,9 @@ class MembershipDriver final : public control::Component, MembershipDriverDepend
     /// Gets each map that the process must serve, from the membership or from the disk.
     std::function<void(std::shared_ptr<const cluster::ClusterMap>)> on_map;
     std::function<void()> publish_plan;
-    /// Called when the map from the disk is known, and before any pool is defined.
-    std::function<void()> check_new_pools;
+    /// Called when the map from the disk is known, and before any pool is defined. Returns why
+    /// the process must not start, or nullopt.
+    std::function<std::optional<std::string>()> check_new_pools;
   };
 
   MembershipDriver(const MembershipDriverDependencies& dependencies, Upcalls upcalls)

@@ -14,6 +14,7 @@
 #include "proxy/common/atomic_file.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
+#include "proxy/config/checks/own_member.h"
 #include "proxy/config/units.h"
 #include "proxy/control/deletes/io/kept_deletes_log.h"
 #include "proxy/control/descriptors.h"
@@ -99,7 +100,7 @@ Process::Process(RunOptions options)
           {.on_map =
                [this](std::shared_ptr<const cluster::ClusterMap> map) { on_map(std::move(map)); },
            .publish_plan = [this] { publish_plan(); },
-           .check_new_pools = [this] { check_new_pools(); }}),
+           .check_new_pools = [this] { return check_new_pools(); }}),
       worker_driver_(
           {workers_, facts_, topology_, listeners_, [this](std::string_view why) { stop(why); }},
           &loop_),
@@ -150,7 +151,7 @@ Process::Process(RunOptions options)
                  admin_port_, membership_, service_, state_transfer_, takeover_},
                 &loop_, upgrader_upcalls()),
       reloader_({options_.config_file, phase_, settings_, facts_, topology_, queries_, sockets_,
-                 listeners_, admin_port_, service_, upgrader_, late_checker_},
+                 listeners_, admin_port_, service_, upgrader_, late_checker_, membership_},
                 mailbox_,
                 {.apply_settings =
                      [this](config::Settings next, std::map<std::string, std::string> refused) {
@@ -266,6 +267,13 @@ member::Upcalls Process::membership_upcalls() {
   };
   upcalls.refusal_for_login = [this](const member::NewServer& server) {
     return control::withheld_password(settings_, server.pool, server.name, server.address);
+  };
+  upcalls.reload = [this](const member::MemberReload& asked, auto answer) {
+    reloader_.reload({.is_dry_run = asked.is_dry_run,
+                      .allows_hidden_keys = asked.allows_hidden_keys,
+                      .force = asked.force,
+                      .file_hash = asked.file_hash},
+                     [answer](const auto& reply) { answer(common::write_json(reply)); });
   };
   member::PeerUpcalls& peers = upcalls.peers;
   peers.on_forward = [this](uint64_t reply_to, std::string_view bytes, member::Pieces more) {
@@ -413,7 +421,11 @@ bool Process::load_configuration() {
       ::isatty(STDERR_FILENO) != 0 ? config::Colour::kAlways : config::Colour::kNever;
   if (!loaded.ok()) {
     common::print_error_output(config::render(loaded.error(), colour));
-    exit_code_ = kExitConfiguration;
+    // systemd starts the proxy again after kExitFailed.
+    const bool may_pass = std::ranges::any_of(loaded.error(), [](const config::Diagnostic& one) {
+      return one.message.starts_with(config::kNoOwnAddress);
+    });
+    exit_code_ = may_pass ? kExitFailed : kExitConfiguration;
     return false;
   }
   common::print_error_output(config::render(loaded.value().warnings, colour));
@@ -522,15 +534,23 @@ bool Process::open_admin_port() {
   return !why || cannot_start("cannot listen on the admin port", {{"why", *why}});
 }
 
-void Process::check_new_pools() {
+std::optional<std::string> Process::check_new_pools() {
   std::set<std::string> started = topology_.started_pools();
+  std::set<std::string> served;  // by the old process
   for (const auto& backend : takeover_.offer().backends)
-    started.insert(backend.name.substr(0, backend.name.find('\n')));
+    served.insert(backend.name.substr(0, backend.name.find('\n')));
+  for (const std::string& name : served) {
+    const config::PoolSettings* pool = settings_.find_pool(name);
+    if (pool == nullptr || !pool->has_shards()) started.insert(name);
+  }
   std::map<std::string, std::string> refused;
   // A proxy without a cluster keeps no state, so it cannot know which pools it has served.
   const bool may_have_served = !settings_.cluster.grouped();
   for (const auto& [pool, verdict] :
        control::check_first_starts(settings_, started, may_have_served)) {
+    // A refused upgrade costs nothing, because the old process goes on.
+    if (served.contains(pool) && verdict.is_of_roles) return "pool " + pool + ": " + verdict.text;
+    if (served.contains(pool)) continue;
     late_checker_.watch(pool, verdict.unchecked);
     if (verdict.text.empty()) continue;
     if (verdict.refuses && !options_.allows_hidden_keys) {
@@ -542,6 +562,7 @@ void Process::check_new_pools() {
   }
   late_checker_.watch_unseen_servers();
   topology_.set_refused_pools(std::move(refused));
+  return std::nullopt;
 }
 
 bool Process::start_membership() {

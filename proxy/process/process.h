@@ -99,7 +99,7 @@ class Process {
     return !takeover_.is_taking_over() && membership_.handover().owns_data_dir();
   }
   bool bind_ports();
-  void check_new_pools();
+  std::optional<std::string> check_new_pools();
   bool start_membership();
   void start_workers();
   void on_tick(bool is_idle, base::Duration delay);

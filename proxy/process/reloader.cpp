@@ -19,7 +19,9 @@
 #include "proxy/config/reload.h"
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/apply/reload_lines.h"
+#include "proxy/control/inspection/io/inspect_backend.h"
 #include "proxy/control/plan/seed.h"
+#include "proxy/process/member_reloads.h"
 
 namespace quorate::process {
 
@@ -62,7 +64,45 @@ ReloadFiles read_reload_files(const std::string& config_file, const config::Sett
   files.listen_hosts = resolve_new_sockets(wanted, sockets);
   files.first_starts = control::check_first_starts(config::live_settings(running, wanted),
                                                    started_pools, /*may_have_served=*/false);
+  for (const config::PoolSettings& pool : wanted.pools) {
+    const config::PoolSettings* old = running.find_pool(pool.name);
+    if (pool.discovery != config::Discovery::kSentinel || old == nullptr ||
+        old->discovery != config::Discovery::kNone) {
+      continue;
+    }
+    for (const config::BackendSettings& seed : pool.backends) {
+      const auto found = control::inspect_seed(pool, seed.address).servers.primaries;
+      if (found.empty()) continue;
+      files.sentinel_primaries[pool.name] = {found[0].address.host, found[0].address.port};
+      break;
+    }
+  }
   return files;
+}
+
+/// Refuses a file in which a pool keeps its primary, but begins or ceases to follow Sentinel. No
+/// key would be hidden, so `quorate upgrade` may take that file.
+std::optional<std::string> refusal_for_sentinel(const ReloadFiles& files,
+                                                const config::Settings& running,
+                                                const relay::ServingPlan& plan) {
+  for (const config::PoolSettings& pool : files.loaded.value().settings.pools) {
+    const config::PoolSettings* old = running.find_pool(pool.name);
+    const relay::PoolPlan* served = plan.pool_named(pool.name);
+    if (old == nullptr || served == nullptr || served->nodes.size() != 1) continue;
+    const auto is_primary = [&now = *plan.backends[served->nodes.front()]](const auto& address) {
+      return address.host == now.host && address.port == now.port;
+    };
+    const auto named = files.sentinel_primaries.find(pool.name);
+    const bool begins = named != files.sentinel_primaries.end() && is_primary(named->second);
+    const bool ceases =
+        old->discovery == config::Discovery::kSentinel &&
+        pool.discovery == config::Discovery::kNone && pool.ring_nodes().size() == 1 &&
+        std::ranges::any_of(pool.backends, is_primary, &config::BackendSettings::address);
+    if (!begins && !ceases) continue;
+    return "a reload would close the clients of pool " + pool.name +
+           ", because its `discovery` changes: run quorate upgrade at each proxy instead";
+  }
+  return std::nullopt;
 }
 
 struct FirstStarts {
@@ -81,8 +121,9 @@ FirstStarts decide_first_starts(const ReloadFiles& files, const config::Settings
       result.warnings += "warning: pool " + pool + ": " + verdict.text + "\n";
       continue;
     }
-    std::string text = base::text_of(base::ErrorKind::kDoesNotStart, {pool, verdict.text}) +
-                       ". Correct the file; --allow-hidden-keys starts the pool anyway";
+    std::string text = base::text_of(base::ErrorKind::kDoesNotStart, {pool, verdict.text});
+    if (!verdict.is_of_roles)
+      text += ". Correct the file; --allow-hidden-keys starts the pool anyway";
     const auto is_of_pool = [path = "pool." + pool + "."](const config::Change& change) {
       return (change.path + ".").starts_with(path);
     };
@@ -185,15 +226,29 @@ void Reloader::read() {
 }
 
 void Reloader::answer_request(const ReloadFiles& files, const Request& request) {
-  admin::ReloadReply outcome = try_reload(files, request.flags);
+  const admin::ReloadRequest& flags = request.flags;
+  const uint64_t file_hash = hash_of_file(files.sources.text);
+  if (flags.file_hash != 0 && flags.file_hash != file_hash) {
+    return request.answer(
+        {.diagnostics = "its " + config_file_ + " differs; copy the file to each host first"});
+  }
+  admin::ReloadReply outcome = try_reload(files, flags);
   if (outcome.ok && request.on_preview) {
     config::Settings next = config::live_settings(settings_, files.loaded.value().settings);
     control::keep_leaving_entries(settings_, topology_.map(), next);
     return request.on_preview(&next);
   }
-  if (!outcome.ok || request.flags.is_dry_run) return request.answer(std::move(outcome));
+  Answer answer = request.answer;
+  if (outcome.ok && flags.includes_members && files.loaded.value().is_shared) {
+    answer = [this, answer, cluster = files.loaded.value().settings.cluster,
+              asked = member::MemberReload{file_hash, flags.is_dry_run, flags.allows_hidden_keys,
+                                           flags.force}](admin::ReloadReply own) {
+      reload_members(membership_.get(), cluster, asked, std::move(own), answer);
+    };
+  }
+  if (!outcome.ok || flags.is_dry_run) return answer(std::move(outcome));
   queries_.gather_counters(
-      [outcome = std::move(outcome), answer = request.answer](const auto&) { answer(outcome); });
+      [outcome = std::move(outcome), answer](const auto&) { answer(outcome); });
 }
 
 std::optional<std::string> Reloader::renew(ConfigSources renewed) {
@@ -238,6 +293,7 @@ admin::ReloadReply Reloader::try_reload(const ReloadFiles& files, admin::ReloadR
   }
 
   auto why = control::refusal_for_reload(settings_, wanted, topology_.map());
+  if (!why) why = refusal_for_sentinel(files, settings_, topology_.plan());
   if (!why) why = control::refusal_for_policies(settings_, wanted, flags.force || is_dry_run);
   std::vector<std::string> lines;
   if (!why) lines = control::reload_lines(settings_, wanted, topology_.map());

@@ -22,6 +22,7 @@
 #include "proxy/process/admin_port.h"
 #include "proxy/process/file_thread.h"
 #include "proxy/process/listeners.h"
+#include "proxy/process/membership_driver.h"
 #include "proxy/process/renewal/sources.h"
 #include "proxy/process/service/service_manager.h"
 #include "proxy/process/upgrade/upgrader.h"
@@ -35,6 +36,8 @@ struct ReloadFiles {
   base::Result<common::ResolvedHosts, std::string> listen_hosts = common::ResolvedHosts{};
   std::map<std::string, control::FirstStartVerdict> first_starts{};  ///< by pool
   ConfigSources sources{};
+  /// By pool: the primary that the Sentinels name, if the pool would begin to follow them.
+  std::map<std::string, config::Address> sentinel_primaries{};
 };
 
 struct ReloaderDependencies {
@@ -50,6 +53,7 @@ struct ReloaderDependencies {
   ServiceManager& service_;
   Upgrader& upgrader_;
   control::LateChecker& late_checker_;
+  MembershipDriver& membership_;
 };
 
 class Reloader final : public control::Component, ReloaderDependencies {

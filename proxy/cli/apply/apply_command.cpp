@@ -110,6 +110,7 @@ class Applier {
     if (const int problem = make_plan()) return problem;
     for (const std::string& note : sides_.notes) err_ << "note: " << note << "\n";
     if (plan_.steps.empty()) {
+      if (const int problem = check_members(sides_.refusing_members)) return problem;
       outcome_ = ApplyOutcome::kUnchanged;
       if (sides_.needs_restart.empty()) progress_ << "nothing to do\n";
       return kExitOk;
@@ -130,6 +131,7 @@ class Applier {
       if (const int problem = confirm(options_.change, in_, err_)) return problem;
       if (const int problem = make_plan()) return problem;
       if (id_of_plan(plan_) != id_) return refuse(kClusterHasChanged);
+      if (const int problem = check_members(sides_.refusing_members)) return problem;
     }
     return carry_out();
   }
@@ -183,7 +185,12 @@ class Applier {
     return refuse(control::kWouldRefuse);
   }
 
+  int check_members(const std::vector<std::string>& refusing) {
+    return refusing.empty() ? kExitOk : refuse(fmt::to_string(fmt::join(refusing, "; ")));
+  }
+
   int check_consent() {
+    if (const int problem = check_members(sides_.refusing_members)) return problem;
     for (size_t i = 0; i < plan_.steps.size(); ++i) {
       const ApplyStep& step = plan_.steps[i];
       if (step.removes_pool && !options_.prunes) {
@@ -277,6 +284,8 @@ class Applier {
     admin::ApplyCheckRequest check{.fingerprint = control::fingerprint_of(sides_.map),
                                    .reloads = is_reload(plan_.steps.front()),
                                    .dry_run = options_.change.request.dry_run};
+    const std::set<std::string>& members = sides_.context.reloaded_members;
+    if (check.reloads) check.reloaded_members = {members.begin(), members.end()};
     for (const ApplyStep& step : plan_.steps) {
       if (is_reload(step) || step.removes_pool) continue;
       control::OperatorRequest request = options_for(step).request;
@@ -448,10 +457,15 @@ class Applier {
     const auto reply =
         ask_for_reload({.admin = sides_.admin,
                         .allows_hidden_keys = options_.allows_hidden_keys,
-                        .force = !step.rewrites_first.empty() || step.stores_plaintext},
+                        .force = !step.rewrites_first.empty() || step.stores_plaintext,
+                        .includes_members = true},
                        err_);
     if (!reply.ok()) return reply.error();
     ++done_;
+    for (const std::string& line : reply.value().silent_members) {
+      if (std::ranges::count(sides_.notes, line) == 0) warn(line);
+    }
+    if (const int problem = check_members(reply.value().refusing_members)) return problem;
     if (sides_.context.is_alone) return plan_rest();
     if (plan_.steps.size() == 1) return kExitOk;
     int code = await_map(plan_.steps[1].fingerprint, {});

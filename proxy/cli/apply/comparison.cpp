@@ -39,14 +39,20 @@ OrExitCode<config::Settings> read_wanted_file(const std::string& path, std::ostr
 /// Adds what a reload would change. Returns the exit code.
 int compare_running_settings(const ApplyOptions& options, FileAndCluster& sides,
                              std::ostream& err) {
-  const auto reply = ask_for_reload(
-      {.admin = sides.admin, .dry_run = true, .allows_hidden_keys = options.allows_hidden_keys},
-      err);
+  const auto reply = ask_for_reload({.admin = sides.admin,
+                                     .dry_run = true,
+                                     .allows_hidden_keys = options.allows_hidden_keys,
+                                     .includes_members = true},
+                                    err);
   if (!reply.ok()) return reply.error();
   if (base::tells_of(reply.value().diagnostics, base::ErrorKind::kDoesNotStart)) {
     err << reply.value().diagnostics << "quorate: nothing was changed\n";
     return kExitConfiguration;
   }
+  for (const std::string& name : reply.value().other_members)
+    sides.context.reloaded_members.insert(name);
+  sides.refusing_members = reply.value().refusing_members;
+  for (const std::string& line : reply.value().silent_members) sides.notes.push_back(line);
   // A reload also starts a pool that was refused before.
   bool needs_reload = std::ranges::any_of(sides.file.pools, [&](const config::PoolSettings& pool) {
     return control::has_seed(pool) && sides.map.find_pool(pool.name) == nullptr;
@@ -87,6 +93,7 @@ std::vector<std::string> lines_of_diff(const FileAndCluster& sides) {
       lines.push_back(line);
   }
   lines.insert(lines.end(), sides.needs_restart.begin(), sides.needs_restart.end());
+  lines.insert(lines.end(), sides.refusing_members.begin(), sides.refusing_members.end());
   return lines;
 }
 

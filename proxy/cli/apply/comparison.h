@@ -17,8 +17,9 @@ struct FileAndCluster {
   config::Settings file;
   cluster::ClusterMap map;
   control::ApplyContext context;
-  std::vector<std::string> needs_restart;  ///< the differences that only a new process ends
-  std::vector<std::string> notes;          ///< what neither command compares or changes
+  std::vector<std::string> needs_restart;     ///< the differences that only a new process ends
+  std::vector<std::string> refusing_members;  ///< why they would not reload the shared file
+  std::vector<std::string> notes;             ///< what neither command compares or changes
 };
 
 /// Fails if the proxy's map may be out of date.

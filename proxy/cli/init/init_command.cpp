@@ -2,6 +2,9 @@
 // overwrites no file.
 //
 //   survey.h ─► proposal.h ─► init_files.h ─► the checks of `quorate check --online` ─► the disk
+//
+// For several hosts, shared_file.h then turns the file of one proxy into that of all. It does the
+// same with the file of a trial.
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -18,6 +21,7 @@
 #include <iostream>
 #include <map>
 #include <memory>
+#include <set>
 
 #include <CLI/CLI.hpp>
 
@@ -25,17 +29,21 @@
 #include "consensus/base/error.h"
 #include "consensus/base/format.h"
 #include "consensus/raft/configuration.h"
+#include "proxy/admin/status_reply.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/init/init_files.h"
 #include "proxy/cli/init/named_servers.h"
+#include "proxy/cli/init/shared_file.h"
 #include "proxy/cli/init/survey.h"
 #include "proxy/cli/options/commands.h"
 #include "proxy/cli/table.h"
 #include "proxy/cli/tls_flags.h"
 #include "proxy/common/descriptor.h"
 #include "proxy/config/address.h"
+#include "proxy/config/checks/own_member.h"
 #include "proxy/config/load.h"
+#include "proxy/config/parser/document.h"
 #include "proxy/config/text_of.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
@@ -55,6 +63,7 @@ struct InitOptions {
   std::string listen;
   std::string admin;
   std::string folder = ".";
+  std::string trial;  ///< the path of its file
   std::string sentinel_name;
   std::string user;
   std::vector<std::string> password_files;
@@ -72,10 +81,6 @@ std::string random_key() {
   std::array<unsigned char, 2 * sizeof bytes> text{};
   return {text.begin(), text.begin() + EVP_EncodeBlock(text.data(), bytes.data(), kSize)};
 }
-
-/// The folders of the packages.
-constexpr const char* kPackageFolder = "/etc/quorate";
-constexpr const char* kPackageDataDir = "/var/lib/quorate";
 
 std::string absolute_path(const std::string& path) {
   if (path.empty()) return {};
@@ -182,6 +187,8 @@ class InitCall {
     auto named = read_named_servers(options_.addresses, options_.user);
     if (!named) throw backup::Error(named.error(), kExitUsage);
     named_ = std::move(named).value();
+    read_hosts();
+    if (const std::string trial = find_trial(); !trial.empty()) return grow(trial);
     if (named_.has_tls) options_.tls.tls = true;
     if (options_.sentinel_name.empty()) options_.sentinel_name = named_.sentinel_name;
     for (std::string_view line : options_.rename_commands) {
@@ -198,23 +205,137 @@ class InitCall {
     plan_deployment();
     files_ = files_of(proposal_, deployment_);
     check_files();
+    if (!hosts_.peers.empty()) share(files_.front().text, path_of(files_.front()), with_files());
     const bool discovers = proposal_.discovery != config::Discovery::kNone;
     out_ << fmt::format(
         "\npool {}, {} = \"{}\". {}\n", options_.pool, discovers ? "discovery" : "consistency",
         discovers ? config::text_of(proposal_.discovery) : config::text_of(proposal_.consistency),
         proposal_.summary);
     for (const std::string& note : proposal_.notes) out_ << "  - " << note << "\n";
-    if (options_.dry_run) {
-      for (const NewFile& file : files_) {
-        if (!file.is_secret) out_ << "\n# ---- " << file.name << "\n" << file.text;
-      }
-      return;
-    }
+    if (options_.dry_run) return print_files();
     write_files();
     show_next_steps();
   }
 
  private:
+  /// Fills `hosts_` if each proxy has a host of its own, and not all are loopback.
+  void read_hosts() {
+    if (options_.proxies.size() > raft::kMaxVoters)
+      throw backup::Error("--proxy: name three or five; further proxies can be observers",
+                          kExitUsage);
+    std::vector<config::Address> peers;
+    std::set<std::string> names;
+    for (const std::string& host : options_.proxies)
+      names.insert(peers.emplace_back(address_in_option("--proxy", host, 7400)).host);
+    is_local_ = std::ranges::all_of(peers, config::is_loopback);
+    if (is_local_ || names.size() < peers.size()) return;
+    if (std::ranges::any_of(peers, config::is_loopback))
+      throw backup::Error("--proxy: other hosts cannot reach a loopback address", kExitUsage);
+    hosts_ = {.peers = peers, .secret = member::random_hex(64)};
+  }
+
+  /// Returns the path of the file of a single proxy that shall get further hosts, or "".
+  std::string find_trial() const {
+    const bool must_grow = options_.addresses.empty();
+    if (!options_.trial.empty() && !must_grow)
+      throw backup::Error("--from: that file has the servers, so name none", kExitUsage);
+    if (must_grow && (hosts_.peers.empty() || options_.consistency)) {
+      throw backup::Error(
+          "name the servers. Or, for a proxy that runs here, give --proxy with the addresses of "
+          "three hosts, and no --consistency",
+          kExitUsage);
+    }
+    if (!options_.trial.empty() || hosts_.peers.empty()) return absolute_path(options_.trial);
+    const char* variable = std::getenv("QUORATE_ADMIN");
+    const AdminAnswer answer = admin_get(variable != nullptr ? variable : kDefaultAdmin,
+                                         "/api/v1/status", std::chrono::seconds(3));
+    const std::string path =
+        answer.is_usable() ? reply_in<admin::StatusReply>(answer).config_file : "";
+    if (must_grow && path.empty())
+      throw backup::Error("no proxy answers here: name its file with --from", kExitUnreachable);
+    if (must_grow || path.empty()) return path;
+    const auto loaded = config::load_file(path, config::environment_without_certificates());
+    if (!loaded || loaded.value().settings.cluster.bootstrap.size() != 1) return {};
+    const auto is_named = [this](const config::BackendSettings& one) {
+      return std::ranges::count(named_.servers, one.address.text(),
+                                &NamedServers::Server::address) != 0;
+    };
+    const auto is_meant = [&](const config::PoolSettings& pool) {
+      return options_.consistency.value_or(pool.consistency) == pool.consistency &&
+             std::ranges::count_if(pool.backends, is_named) == std::ssize(named_.servers);
+    };
+    return std::ranges::any_of(loaded.value().settings.pools, is_meant) ? path : "";
+  }
+
+  /// The trial's member keeps its name, its secret and its log, so the cluster stays the same.
+  void grow(const std::string& path) {
+    const auto text = config::read_file(path, config::kLargestDocument);
+    if (!text) throw backup::Error("cannot read " + path + ": " + text.error());
+    const auto own =
+        std::ranges::find_if(hosts_.peers, config::is_own_host, &config::Address::host);
+    if (own == hosts_.peers.end())
+      throw backup::Error("--proxy: one host must be this one, which has the trial", kExitUsage);
+    hosts_.own = static_cast<size_t>(own - hosts_.peers.begin());
+    if (!options_.listen.empty()) hosts_.listen = address_in_option("--listen", options_.listen);
+    if (!options_.admin.empty()) hosts_.admin = address_in_option("--admin-listen", options_.admin);
+    const config::Environment environment = config::process_environment();
+    const SharedFiles shared = share(text.value(), path, environment);
+    out_ << fmt::format("{} becomes the file of {}. The pools and their keys stay.\n", path,
+                        base::counted(hosts_.peers.size(), "host"));
+    for (const std::string& name : shared.variables)
+      out_ << "  - each host needs " << name << " in /etc/default/quorate\n";
+    for (const config::PoolSettings& pool : shared.settings.pools) {
+      if (!std::ranges::all_of(pool.listen, config::is_loopback)) continue;
+      out_ << "  - pool " << pool.name << " takes only clients of the same host; see --listen\n";
+    }
+    if (options_.dry_run) return print_files();
+    write_files();
+    show_copying();
+    for (const config::Address& peer : hosts_.peers) {
+      if (peer != *own) out_ << "  ssh " << peer.host << " sudo systemctl restart quorate\n";
+    }
+    const auto old = config::load(text.value(), path, environment).value().settings.cluster;
+    const bool moves = old.grouped() && old.data_dir != kPackageDataDir;
+    if (moves || path != std::string(kPackageFolder) + "/quorate.toml")
+      out_ << "  # stop the trial's proxy, and then:\n";
+    if (moves) out_ << "  sudo mv -T " << old.data_dir << " " << kPackageDataDir << "\n";
+    out_ << "  sudo systemctl restart quorate\n  quorate member list\n";
+  }
+
+  SharedFiles share(const std::string& text, const std::string& path,
+                    const config::Environment& environment) {
+    auto shared = share_file(text, path, environment, hosts_);
+    if (!shared) throw backup::Error(shared.error(), kExitUsage);
+    files_ = shared.value().files;
+    return std::move(shared).value();
+  }
+
+  void print_files() {
+    for (const NewFile& file : files_) {
+      if (!file.is_secret) out_ << "\n# ---- " << file.name << "\n" << file.text;
+    }
+  }
+
+  /// Returns the environment in which the new files exist.
+  config::Environment with_files() const {
+    config::Environment environment = config::process_environment();
+    environment.file = [this](const std::string& path) -> base::Result<std::string, std::string> {
+      return std::ranges::find(files_, path.substr(path.rfind('/') + 1), &NewFile::name)->text;
+    };
+    return environment;
+  }
+
+  /// Returns the secret of the cluster on this host, so that a new file fits it; or a new secret.
+  std::string cluster_secret() const {
+    const std::string path = std::string(kPackageFolder) + "/secret";
+    std::error_code error;
+    if (hosts_.peers.empty() || !(std::filesystem::exists(path, error) || error))
+      return member::random_hex(64);
+    const auto secret = config::substitute("${file:" + path + "}", config::process_environment());
+    if (!secret) throw backup::Error(secret.error() + "; the new files need it, so use sudo");
+    return secret.value().text;
+  }
+
   std::optional<std::string> ask(const std::string& question, bool is_secret) {
     if (!options_.may_ask) return std::nullopt;
     termios usual{};
@@ -313,25 +434,21 @@ class InitCall {
   void plan_deployment() {
     const config::Address& first = servers_.front().address;
     const std::string loopback = first.host.starts_with("127.") ? first.host : "127.0.0.1";
-    const std::vector<std::string> hosts =
+    std::vector<std::string> hosts =
         options_.proxies.empty() ? std::vector{loopback} : options_.proxies;
-    if (hosts.size() > raft::kMaxVoters)
-      throw backup::Error("--proxy: name three or five; further proxies can be observers",
-                          kExitUsage);
-    is_local_ = std::ranges::all_of(hosts, [](const std::string& host) {
-      return is_loopback(address_in_option("--proxy", host, 7400));
-    });
+    if (hosts.size() == 1) hosts_.peers.clear();
     for (const SurveyedServer& one : servers_) {
       taken_.push_back(one.address.text());
       if (is_local_ || hosts.size() == 1 || !is_loopback(one.address)) continue;
       throw backup::Error("proxies on other hosts cannot reach " + one.address.text(), kExitUsage);
     }
+    if (!hosts_.peers.empty()) hosts.resize(1);  // share() adds the others
     TlsFlags tls = options_.tls;
     tls.tls = tls != TlsFlags{};
     for (std::string* path : {&tls.cacert, &tls.cert, &tls.key}) *path = absolute_path(*path);
     deployment_ = {.pool = options_.pool,
                    .folder = is_local_ ? absolute_path(options_.folder) : kPackageFolder,
-                   .secret = member::random_hex(64),
+                   .secret = hosts_.secret = cluster_secret(),
                    .mac_key = random_key(),
                    .tls = tls,
                    .rename_commands = options_.rename_commands,
@@ -360,11 +477,7 @@ class InitCall {
   }
 
   void check_files() {
-    config::Environment environment = config::process_environment();
-    environment.file = [this](const std::string& path) -> base::Result<std::string, std::string> {
-      return std::ranges::find(files_, path.substr(path.rfind('/') + 1), &NewFile::name)->text;
-    };
-    const auto loaded = config::load(files_.front().text, path_of(files_.front()), environment);
+    const auto loaded = config::load(files_.front().text, path_of(files_.front()), with_files());
     if (!loaded) {
       err_ << config::render(loaded.error(), config::Colour::kNever);
       throw backup::Error("these options give no valid configuration", kExitUsage);
@@ -436,7 +549,32 @@ class InitCall {
     }
   }
 
-  void show_next_steps() {
+  void show_copying() {
+    std::vector<std::string> names;
+    std::vector<std::string> hosts;
+    names.reserve(files_.size());
+    hosts.reserve(hosts_.peers.size());
+    for (const NewFile& file : files_) names.push_back(file.name);
+    for (const config::Address& peer : hosts_.peers) hosts.push_back(peer.host);
+    out_ << fmt::format(
+        "\nwrote {0} in {1}: the same for each host\n\nnext, with the package on each host:\n"
+        "  for host in {2}; do\n"
+        "    tar -C {1} -c --owner=root --group=quorate --mode=640 {3} |\n"
+        "      ssh $host sudo tar -C {4} -x\n  done\n",
+        fmt::join(names, ", "), options_.folder, fmt::join(hosts, " "), fmt::join(names, " "),
+        kPackageFolder);
+  }
+
+  void show_starts() {
+    if (!hosts_.peers.empty()) {
+      show_copying();
+      for (const config::Address& peer : hosts_.peers) {
+        out_ << fmt::format("  ssh {} sudo systemctl restart quorate    # clients connect to {}\n",
+                            peer.host, deployment_.proxies.front().listen.text());
+      }
+      out_ << "  # for a proxy that has clients already, use: sudo quorate upgrade\n";
+      return;
+    }
     std::vector<std::string> paths;
     std::string secrets;
     for (const NewFile& file : files_) {
@@ -456,6 +594,10 @@ class InitCall {
                           is_local_ ? paths[i] : deployment_.folder + "/" + files_[i].name,
                           proxy.listen.text());
     }
+  }
+
+  void show_next_steps() {
+    show_starts();
     const std::string admin = deployment_.proxies.front().admin.text();
     const std::string option = admin == kDefaultAdmin ? "" : " --admin " + admin;
     const std::vector<SurveyedServer>& node = proposal_.nodes.front();
@@ -477,6 +619,7 @@ class InitCall {
   Proposal proposal_;
   bool is_local_ = true;            ///< all proxies run on this host
   std::vector<std::string> taken_;  ///< "host:port" of the servers, and of the listeners so far
+  Hosts hosts_;                     ///< without peers, each proxy gets a file of its own
   Deployment deployment_;
   std::vector<NewFile> files_;
 };
@@ -502,8 +645,8 @@ void add_init_command(CLI::App& app, int& result) {
   init->add_option("address", options->addresses,
                    "Redis or memcached servers, Sentinels, or nodes of a\n"
                    "Redis Cluster: host:port, unix:/path or\n"
-                   "redis://user:password@host:port; rediss:// for TLS")
-      ->required();
+                   "redis://user:password@host:port; rediss:// for TLS.\nWithout them, --proxy "
+                   "turns a trial into three hosts");
   init->add_option_function<std::string>(
           "--consistency",
           [options](const std::string& word) {
@@ -518,7 +661,7 @@ void add_init_command(CLI::App& app, int& result) {
   };
   add("--proxy", "HOST[:PORT]", options->proxies,
       "a proxy's host, and its port for the other proxies; name three\n"
-      "for production (default: one proxy on this host)")
+      "for production, which get the same file (default: one proxy\non this host)")
       ->delimiter(',');
   add("-p,--pool", "NAME", options->pool, "the pool's name (default: main)");
   add("--listen", "ADDRESS", options->listen,
@@ -526,6 +669,8 @@ void add_init_command(CLI::App& app, int& result) {
   add("--admin-listen", "ADDRESS", options->admin,
       "the admin port (default: loopback, from port 9180 on)");
   add("--dir", "FOLDER", options->folder, "where to write the files (default: .)");
+  add("--from", "FILE", options->trial,
+      "the file of the trial (default: that of the running proxy)");
   add("--sentinel-name", "NAME", options->sentinel_name,
       "the primary, if the Sentinels monitor several");
   add("--user", "NAME", options->user, "the ACL user at the servers");

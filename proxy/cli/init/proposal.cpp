@@ -191,8 +191,8 @@ Proposed for_servers(const Servers& servers, std::optional<Consistency> wanted) 
   if (!has_shard_replicas(proposal.consistency)) return with_ring(std::move(proposal), groups);
   if (watched != servers.end()) {
     proposal.notes.emplace_back(
-        "stop all Sentinels before you start the proxies, and take `replicaof` out of the servers' "
-        "files. If the primary changes until then, run this command again");
+        "first send SENTINEL REMOVE to each Sentinel, and take `replicaof` out of the servers' "
+        "files. A Sentinel that is only stopped would come back: see docs/coming-from/sentinel.md");
   }
   return with_replicas(std::move(proposal), groups);
 }
@@ -212,7 +212,8 @@ Proposed propose_pool(const Servers& servers, std::optional<Consistency> wanted,
     if (!one.marked.empty()) {
       return base::Failure{fmt::format(
           "{} has the data of {}. Use the files of that cluster; quorate pool release gives its "
-          "servers back",
+          "servers back. To give a trial more hosts, run quorate init --proxy on its host, and "
+          "name no server",
           one.address.text(), one.marked)};
     }
   }

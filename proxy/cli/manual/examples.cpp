@@ -11,8 +11,10 @@ namespace {
 constexpr Example kExamples[] = {
     {"quorate init 10.0.1.1:6379 10.0.2.1:6379",
      "Write quorate.toml for a Redis server and an empty replica."},
-    {"quorate init 10.0.9.1:26379 --proxy 10.0.0.1,10.0.0.2,10.0.0.3 --consistency all",
-     "Write the files of three proxies that replace these Sentinels."},
+    {"quorate init 10.0.9.1:26379 --proxy 10.0.0.1,10.0.0.2,10.0.0.3 --consistency async",
+     "Write one file for three hosts, whose proxies replace these Sentinels."},
+    {"quorate init --proxy 10.0.0.1,10.0.0.2,10.0.0.3 --dir hosts",
+     "Turn the file of the trial that runs here into that of three hosts."},
     {"quorate run /etc/quorate/quorate.toml",
      "Start a proxy in the foreground."},
     {"quorate playground",

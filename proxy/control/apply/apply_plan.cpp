@@ -494,6 +494,8 @@ ApplyStep reload_step(const config::Settings& file, const cluster::ClusterMap& m
                  .text = "reload the file at this proxy",
                  .consequences = context.reload_lines,
                  .fingerprint = fingerprint_of(map)};
+  if (!context.reloaded_members.empty())
+    step.text += fmt::format(", and at {}", fmt::join(context.reloaded_members, ", "));
   step.hides_keys = std::ranges::any_of(context.reload_lines, hides_keys_by_reload);
   step.stores_plaintext = std::ranges::any_of(context.reload_lines, [](const std::string& line) {
     return base::tells_of(line, base::ErrorKind::kStoresPlaintext);
@@ -534,6 +536,9 @@ void add_new_pool(PlanSimulator& simulator, const config::Settings& file,
 
 void remove_pool(PlanSimulator& simulator, const std::string& name, const ApplyContext& context) {
   std::vector<std::string> members = other_members_with(simulator.map(), context.member, name);
+  std::erase_if(members, [&](const std::string& one) {
+    return !context.reload_lines.empty() && context.reloaded_members.contains(one);
+  });
   if (context.served.contains(name) && context.reload_lines.empty())
     members.insert(members.begin(), context.member);
   if (members.empty()) return simulator.add({.action = "pool remove", .pool = name}, {});

@@ -24,7 +24,8 @@ struct ApplyContext {
   /// What a reload of the proxy would change. Empty unless the file is the proxy's own.
   std::vector<std::string> reload_lines{};
   bool no_migrate = false;
-  std::string only_pool{};  ///< if not empty, all other pools are left alone
+  std::string only_pool{};                   ///< if not empty, all other pools are left alone
+  std::set<std::string> reloaded_members{};  ///< the other members that the reload includes
 };
 
 /// Servers of a pool that must be up, and in sync if they are replicas.

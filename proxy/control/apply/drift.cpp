@@ -399,7 +399,9 @@ std::vector<std::string> file_warnings(const config::Settings& settings,
       if (!why) why = warning_for_default_shard(settings, pool, map, *agreed);
       if (agreed->release == cluster::ReleaseStage::kReleased) {
         why = "pool " + pool.name +
-              " was released; delete it from the file when its clients have left";
+              (has_seed(pool)
+                   ? " was released; delete it from the file when its clients have left"
+                   : " was released; when all proxies have this file, run quorate pool remove");
       } else if (agreed->is_released()) {
         why = "a release is not finished; run quorate pool release -p " + pool.name;
       }

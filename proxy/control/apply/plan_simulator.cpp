@@ -157,7 +157,8 @@ void PlanSimulator::add_rewrite(OperatorRequest request) {
 void PlanSimulator::load_keys(const config::PoolSettings& pool) {
   const cluster::PoolSerial serial = map_.find_pool(pool.name)->serial;
   for (auto& [id, session] : map_.sessions) {
-    if (name_of(map_, session.member) != context_.member) continue;
+    const std::string name(name_of(map_, session.member));
+    if (name != context_.member && !context_.reloaded_members.contains(name)) continue;
     session.has_named_keys = true;
     auto keys = std::ranges::find(session.keys, serial, &cluster::PoolKeys::pool);
     if (keys == session.keys.end()) keys = session.keys.insert(keys, {serial, {}});

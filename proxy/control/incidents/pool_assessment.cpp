@@ -111,7 +111,7 @@ bool PoolAssessment::is_served() {
     incident.command = "quorate check --online " + situation_.config_file;
   } else if (situation_.refused_pools.contains(pool_.name)) {
     finding.certainty = Certainty::kAgreed;
-    incident.advice = "correct " + situation_.config_file +
+    incident.advice = "remove the cause, or correct " + situation_.config_file +
                       "; if these keys are not needed, add --allow-hidden-keys to this command";
     incident.command = "quorate reload" + situation_.admin_option;
   } else if (situation_.cluster.has_leader) {

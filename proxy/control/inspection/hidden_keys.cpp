@@ -52,6 +52,25 @@ bool has_other_default_shard(const ring::PlacementSpec& spec,
   return nodes.size() == 1 && !nodes.contains(spec.default_shard);
 }
 
+/// Returns why the first server of a shard must not become its primary, or "".
+std::string problem_with_roles(const std::vector<KeySample>& samples) {
+  std::map<std::string, const KeySample*> firsts;
+  for (const KeySample& sample : samples) {
+    const KeySample& first = *firsts.try_emplace(sample.server.shard_name(), &sample).first->second;
+    if (first.has_sentinel) {
+      return "a Sentinel still manages " + shown_address_of(first) +
+             ", and would undo a failover. Send SENTINEL REMOVE to each Sentinel first";
+    }
+    if (first.is_replica && !sample.is_replica && !sample.keys.empty()) {
+      return fmt::format(
+          "{} would become the primary, but it is a replica, and may lack writes of {}. List the "
+          "primary first",
+          shown_address_of(first), shown_address_of(sample));
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 std::vector<KeySample> servers_to_sample(const config::Settings& settings,
@@ -81,6 +100,9 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_h
   // mark has the default shard.
   const bool is_marked = std::ranges::any_of(samples, &KeySample::has_mark);
   if (is_marked && !is_misplaced) return {};
+  if (std::string why = problem_with_roles(samples);
+      pool.has_shards() && !is_marked && !why.empty())
+    return {.text = std::move(why), .refuses = true, .is_of_roles = true};
   const std::vector<ring::RingNode> nodes = pool.ring_nodes();
   const auto placement = ring::Placement::build(pool.placement_spec(), nodes);
   const std::vector<cluster::PrefixRule> rules = pool.prefix_rules();

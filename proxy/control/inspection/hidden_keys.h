@@ -22,6 +22,7 @@ struct KeySample {
   bool refuses_login = false;
   bool has_mark = false;            ///< a cluster has marked the server's data
   bool is_replica = false;          ///< of any server
+  bool has_sentinel = false;        ///< asked only in a pool with shards
   bool is_empty = false;            ///< the server has answered that it has no key at all
   std::vector<std::string> keys{};  ///< first those of the backend's `db`
   size_t keys_of_own_database = 0;  ///< 0 for memcached
@@ -36,6 +37,7 @@ struct FirstStartVerdict {
   std::string text{};  ///< empty if no key would be hidden
   bool refuses = false;
   std::set<std::string> unchecked{};  ///< the backends that were silent
+  bool is_of_roles = false;  ///< the text is of a Sentinel, or of a primary that is not first
 };
 
 /// Returns an empty sample for each server of the pool whose keys tell something, or none if no key
@@ -45,7 +47,8 @@ std::vector<KeySample> servers_to_sample(const config::Settings& settings,
 
 /// A cache whose ring changes with each ejection only gets a warning. So does a pool that
 /// `may_have_served`, unless the ring looks for several keys at an empty server, and no server fits
-/// the ring. Otherwise a Redis that refuses the login stops the pool too.
+/// the ring. Otherwise a Redis that refuses the login stops the pool too. So does a
+/// shard whose first server a Sentinel manages, or is the replica of a later one.
 FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_have_served,
                                     const std::vector<KeySample>& samples);
 

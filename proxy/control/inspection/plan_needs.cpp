@@ -207,7 +207,10 @@ void PlanNeeds::add_step(const OperatorRequest& request, const OperatorCommand& 
 
 OrMessage<PlanNeeds> needs_of_apply(const ApplyStart& start,
                                     const std::vector<OperatorRequest>& steps) {
-  const ApplyContext context{.is_alone = !start.running.cluster.grouped(), .member = start.member};
+  const ApplyContext context{
+      .is_alone = !start.running.cluster.grouped(),
+      .member = start.member,
+      .reloaded_members = {start.reloaded_members.begin(), start.reloaded_members.end()}};
   PlanSimulator simulator(start.map, context, {});
   PlanNeeds plan;
   std::set<std::string> dns_pools;

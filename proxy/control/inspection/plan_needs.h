@@ -66,6 +66,7 @@ struct ApplyStart {
   bool reloads = false;
   /// The primaries of each pool with discovery.
   std::map<std::string, std::vector<std::string>> discovered{};
+  std::vector<std::string> reloaded_members{};  ///< see ApplyContext
 };
 
 /// Returns the needs of the reload and of `steps`, or why a step would be refused.

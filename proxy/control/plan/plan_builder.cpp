@@ -332,10 +332,9 @@ cluster::BackendId PlanBuilder::add_found(relay::ServingPlan& plan, const relay:
   backend.database = static_cast<uint16_t>(own.database());
   backend.has_written_db = own.db.has_value();
   backend.says_readonly = pool.by_slot && pool.reads_from_replicas;
-  backend.serial =
-      static_cast<cluster::BackendSerial>(kNotOfTheGroup | backend_id(backend, backend.name).id);
-  const std::string name = backend.name;
-  return add(plan, std::move(backend), name);
+  // Without a name, as in place(), the server keeps its connections when the cluster adopts it.
+  backend.serial = static_cast<cluster::BackendSerial>(kNotOfTheGroup | backend_id(backend, "").id);
+  return add(plan, std::move(backend), "");
 }
 
 void PlanBuilder::place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
@@ -430,7 +429,8 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     if (from.reads == config::Reads::kNearest) pool->read_zone = settings.cluster.zone;
     const cluster::Pool* agreed = map.find_pool(from.name);
     const auto servers = found.find(from.name);
-    if (pool->follows_servers && (agreed == nullptr || !has_copies(*agreed))) {
+    if (pool->follows_servers &&
+        (agreed == nullptr || !has_copies(*agreed) || agreed->is_released())) {
       // The map does not have this pool, so the prefix rules of the file apply.
       for (const cluster::PrefixRule& rule : from.prefix_rules()) pool->add_prefix(rule);
       if (servers != found.end()) {

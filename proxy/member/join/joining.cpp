@@ -10,6 +10,7 @@ namespace quorate::member {
 JSON_FIELDS_OF(Register, self.name, self.address)
 JSON_FIELDS_OF(Admit, self.id, self.address, self.joining)
 JSON_FIELDS_OF(NewServer, self.pool, self.name, self.address)
+JSON_FIELDS_OF(MemberReload, self.file_hash, self.is_dry_run, self.allows_hidden_keys, self.force)
 JSON_FIELDS_OF(Identity, self.id, self.name, named("cluster_high", self.cluster.high),
                named("cluster_low", self.cluster.low))
 JSON_FIELDS_OF(FounderState, self.name, self.has_log, self.founded_with, self.disk,
@@ -28,8 +29,15 @@ namespace {
 constexpr std::string_view kInvalidQuestion = "invalid message; the peer may run another version";
 
 /// In the order of the alternatives of Question.
-enum class QuestionKind : uint8_t { kRegister, kAdmit, kListMembers, kNewServer, kAskFounder };
-JSON_NAMES(QuestionKind, "register", "admit", "members", "login", "founder")
+enum class QuestionKind : uint8_t {
+  kRegister,
+  kAdmit,
+  kListMembers,
+  kNewServer,
+  kAskFounder,
+  kReload
+};
+JSON_NAMES(QuestionKind, "register", "admit", "members", "login", "founder", "reload")
 
 struct QuestionHead {
   QuestionKind op{};
@@ -96,6 +104,7 @@ base::Result<Question, std::string> decode_question(const std::string& text) {
     case QuestionKind::kListMembers: return Question(ListMembers{});
     case QuestionKind::kNewServer: return decode<NewServer, Question>(text);
     case QuestionKind::kAskFounder: return Question(AskFounder{});
+    case QuestionKind::kReload: return decode<MemberReload, Question>(text);
   }
   return base::Failure{std::string(kInvalidQuestion)};
 }

@@ -6,6 +6,7 @@
 //   {"op":"founder"}                                         -> {"name":"b","has_log":false,…}
 //   {"op":"members"}                                         -> {"term":3,"rules":2,"members":[…]}
 //   {"op":"login","pool":…,"name":…,"address":…}             -> {"objection":"…"}
+//   {"op":"reload","file_hash":…,"is_dry_run":true,…}        -> {"ok":true,"changes":[…],…}
 //   any request that fails                                   -> {"error":"a message"}
 //
 // A new member gets a number, stores the number, starts, and only then requests admission. So a
@@ -34,7 +35,7 @@ struct Admit {
 };
 struct ListMembers {};
 struct AskFounder {};
-using Question = std::variant<Register, Admit, ListMembers, NewServer, AskFounder>;
+using Question = std::variant<Register, Admit, ListMembers, NewServer, AskFounder, MemberReload>;
 
 std::string encode(const Question& question);
 /// Returns the request, or an error message for the sender.

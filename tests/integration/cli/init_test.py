@@ -10,9 +10,12 @@ import harness
 from discovery.redis_nodes import RedisNodes
 from harness import HOST, QUORATE, Server, free_port, run, slow, wait_until
 from harness.certificates import Authority
+from harness.hosts import HOSTS, Hosts
 from harness.resp import Resp
 from harness.shard_faults import ask, info
 from harness.shards import ShardsTest
+
+POOL_ADDRESSES = 'listen = "127.0.0.1:6380"\nbackends = ["10.0.1.1:6379"]\n'
 
 
 class Init(ShardsTest):
@@ -243,6 +246,63 @@ class Init(ShardsTest):
             proxy.wait_until_ready()
             with Resp(proxy.address("main")) as client:
                 self.assertEqual(client.ask_all([("SELECT", 3), ("GET", "k")])[1], b"v")
+
+    def test_a_file_without_a_member_names_the_one_with_an_address_of_this_machine(self):
+        def file(*hosts):
+            members = [f"{name}={host}:{7400 + ord(name)}" for name, host in zip("abc", hosts)]
+            cluster = f'[cluster]\nbootstrap = {members}\ndata_dir = "{self.folder}"\nsecret = "{"s" * 16}"\n'
+            return self.write("shared.toml", cluster + '[pool.p]\nprotocol = "redis"\n' + POOL_ADDRESSES)
+
+        printed = tomllib.loads(self.ok(run(QUORATE, "check", "--print", file("240.0.0.1", HOST, "240.0.0.3"))))
+        self.assertEqual((printed["cluster"]["member"], printed["cluster"]["listen"]), ("b", f"{HOST}:7498"))
+        self.assertIn("several addresses", run(QUORATE, "check", file(HOST, HOST, "240.0.0.3")).stderr)
+        done = run(QUORATE, "run", file("240.0.0.1", "240.0.0.2", "240.0.0.3"))
+        self.assertIn("no address belongs to this machine", done.stderr)
+        self.assertEqual(done.returncode, 1)  # systemd tries again, because the address may come up
+
+    def test_a_new_shard_does_not_start_beside_a_sentinel_or_with_a_replica_first(self):
+        primary = self.full()
+        replica = self.replica_of(primary)
+
+        def status_with(*servers):
+            folder = f"new-{len(self.proxies)}"
+            self.ok(self.init(primary, "--consistency", "all", "--dir", folder))
+            with open(path := self.path(f"{folder}/quorate.toml")) as file:
+                text = file.read().rpartition("backends = ")[0] + f"backends = [{[one.address for one in servers]}]"
+            proxy = self.quorate_with(self.write(path, text), ready=False)
+            status = lambda: run(QUORATE, "status", "--admin", proxy.admin).stdout
+            wait_until(lambda: "remove the cause" in status(), "the refusal")
+            return status()
+
+        self.assertIn("List the primary first", status_with(replica, primary))
+        self.assertEqual(info(replica)["role"], "slave")
+        with Resp(primary.address) as sentinel:
+            sentinel.ask("SUBSCRIBE", "__sentinel__:hello")
+            self.assertIn("a Sentinel still manages", status_with(primary, replica))
+
+    @slow
+    def test_the_file_of_a_trial_keeps_its_edits_and_takes_its_secrets_to_all_hosts(self):
+        hosts, ca = Hosts(self), Authority(self.folder)
+        self.write("word", "my-password\n")
+        trial = (
+            f'[tls.servers]\nca = "{os.path.relpath(ca.ca, self.folder)}"\n[cluster]\nmember = "a"\n'
+            'listen = "127.0.0.1:7400"\ndata_dir = "/srv/trial"\nbootstrap = [\n"a=127.0.0.1:7400",\n]\n'
+            f'[pool.p]  # mine\nprotocol = "redis"\npassword = "${{file:{self.folder}/word}}"\n' + POOL_ADDRESSES
+        )
+
+        def init(text, *proxies):
+            words = f"quorate init --from {self.write('trial.toml', text)} --dir {self.folder}/new --proxy"
+            return run(*hosts.shell, words, ",".join(proxies), env=hosts.env)
+
+        self.assertIn("one host must be this one", init(trial, *HOSTS[1:], "10.0.0.4").stderr)
+        self.assertIn("cannot reach 127.0.0.1:6379", init(trial.replace("10.0.1.1", "127.0.0.1"), *HOSTS).stderr)
+        self.assertIn("only one host can listen", init(trial.replace("127.0.0.1:6380", "10.0.0.1:1"), *HOSTS).stderr)
+        self.assertIn("mv -T /srv/trial /var/lib/quorate", self.ok(init(trial, *reversed(HOSTS))))
+        for host, member in zip(HOSTS, "acb"):
+            words = f"cp {self.folder}/new/* /etc/quorate; quorate check --print; grep mine /etc/quorate/quorate.toml"
+            printed = self.ok(run(hosts.shell[0], host, "set -e;", words, env=hosts.env))
+            self.assertIn(f'member = "{member}"', printed)
+            self.assertNotIn(self.folder, printed)
 
 
 if __name__ == "__main__":

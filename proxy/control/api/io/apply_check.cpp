@@ -40,6 +40,7 @@ void ChangeApi::check_apply(const admin::ApplyCheckRequest& plan, const config::
   const auto start = std::make_shared<ApplyStart>(
       ApplyStart{topology_.map(), membership_->member_status().member, settings_,
                  reloaded != nullptr ? *reloaded : settings_, reloaded != nullptr});
+  start->reloaded_members = plan.reloaded_members;
   for (const config::PoolSettings& pool : settings_.pools) {
     const relay::PoolPlan* served = topology_.plan().pool_named(pool.name);
     if (served == nullptr || pool.discovery == config::Discovery::kNone) continue;
@@ -62,11 +63,11 @@ void ChangeApi::check_apply(const admin::ApplyCheckRequest& plan, const config::
     std::vector<ServerCheck::Survey> surveys;
     for (const std::string& body : plan.migrations) surveys.push_back(early_survey(body, *start));
     // A dry run may come before the other proxies have reloaded the same file.
-    server_check_.check(start->next, *membership_, std::move(*needs).value(), CheckScope::kApply,
-                        std::move(surveys),
-                        [answer, may_lag = plan.dry_run && plan.reloads](const auto& failures) {
-                          answer_check(failures, may_lag, answer);
-                        });
+    server_check_.check(
+        start->next, *membership_, std::move(*needs).value(), CheckScope::kApply,
+        std::move(surveys),
+        [answer, may_lag = (plan.dry_run && plan.reloads) || !plan.reloaded_members.empty()](
+            const auto& failures) { answer_check(failures, may_lag, answer); });
   });
 }
 

@@ -248,7 +248,10 @@ base::Result<OperatorCommand, std::string> ChangeApi::command_of(const std::stri
 std::optional<std::string> ChangeApi::refusal_for_removal(const OperatorCommand& command) const {
   const std::string& name = command.removed_pool;
   if (name.empty()) return std::nullopt;
-  if (settings_.find_pool(name) != nullptr) {
+  const config::PoolSettings* own = settings_.find_pool(name);
+  const bool has_gone_to_sentinel = own != nullptr && own->discovery != config::Discovery::kNone &&
+                                    topology_.map().find_pool(name)->is_released();
+  if (own != nullptr && !has_gone_to_sentinel) {
     return "this proxy still serves pool " + name +
            ": delete the pool from the file of each proxy, and run quorate reload first";
   }

@@ -54,7 +54,7 @@ void sample_database(client::BlockingClient& server, KeySample& sample, size_t c
   }
 }
 
-void sample_redis(KeySample& sample) {
+void sample_redis(KeySample& sample, bool is_in_shard) {
   auto server = client::log_in(sample.server, config::Protocol::kRedis, kSampleReplyTimeout);
   const std::string refusal = server.ok() ? "" : server.cause()->text;
   sample.refuses_login =
@@ -63,6 +63,10 @@ void sample_redis(KeySample& sample) {
   const redis::Info info(reply.text);
   const ServerFacts facts = facts_in(info);
   sample.is_silent = !server.ok() || facts.is_loading || reply.text.starts_with("BUSY");
+  if (is_in_shard) {
+    const auto count = server.ask({"PUBSUB", "NUMSUB", "__sentinel__:hello"}).elements;
+    sample.has_sentinel = !count.empty() && count.back().integer != 0;
+  }
   if (reply.is_bulk && facts.keys == 0) {
     sample.is_empty = !facts.is_loading;
     return;
@@ -129,7 +133,8 @@ std::vector<KeySample> sample_node(const config::PoolSettings& pool,
                                    const std::vector<KeySample>& servers) {
   std::vector<KeySample> samples;
   for (KeySample sample : servers) {
-    pool.protocol == config::Protocol::kRedis ? sample_redis(sample) : sample_memcached(sample);
+    pool.protocol == config::Protocol::kRedis ? sample_redis(sample, pool.has_shards())
+                                              : sample_memcached(sample);
     const auto has_keys = [](const KeySample& one) { return one.keys_of_own_database != 0; };
     const auto first = std::ranges::find_if(samples, has_keys);
     if (first != samples.end() && has_keys(sample) && !sample.is_replica) {
@@ -280,7 +285,8 @@ std::optional<FirstStartVerdict> check_late(const config::PoolSettings& pool,
   std::vector<KeySample> samples =
       sampling.collect(std::chrono::steady_clock::now() + kSampleTimeout);
   if (!sampling.unchecked().empty()) return std::nullopt;
-  samples.front().has_mark = false;  // this cluster may have written it by now
+  samples.front().has_mark = false;      // this cluster may have written it by now
+  samples.front().has_sentinel = false;  // the shard reports that
   return judge_first_start(pool, /*may_have_served=*/true, samples);
 }
 
