@@ -1,153 +1,167 @@
-"""Follows the pages in docs/coming-from: their files and their commands, on real servers."""
-
-import glob
-import os
-import re
-import subprocess
+"""Does what the pages in docs/coming-from say, on real servers and under a checked load. The clients move to
+the proxy, and back."""
 
 import pylibmc
 
 import harness
-from backup.backups import BackupTest, must, picture
+from backup.backups import BackupTest, must
 from discovery.redis_nodes import RedisNodes
-from harness import HOST, QUORATE, Server, free_port, run, slow, wait_until
-from harness.guides import DOCS, Guide
+from harness import HOST, Server, free_port, slow, wait_until
+from harness.guides import Reader, follows, unfollowed_pages
+from harness.hosts import HOSTS, Hosts
+from harness.moving_load import MovingLoad, memcached_at, redis_at
+from harness.resp import Resp
 
-PAGES = os.path.join(DOCS, "coming-from")
-KEYS = [f"key:{number}" for number in range(100)]
+# These pages need Kubernetes, so `make soak` follows them.
+FOLLOWED_IN_SOAK = {"coming-from/bitnami.md"}
+
+PASSWORD = "my-password"
+MONITOR = f"sentinel monitor mymaster 10.0.1.1 6379 2\nsentinel auth-pass mymaster {PASSWORD}\n"
 
 
-def blocks(name, language="toml"):
-    return Guide(PAGES, name).blocks(language)
+def ask(address, *words):
+    with Resp(address) as client:
+        return client.ask_all([("AUTH", PASSWORD), words])[1]
 
 
 class ComingFrom(BackupTest):
     node, cluster = RedisNodes.node, RedisNodes.cluster
 
-    def setUp(self):
-        super().setUp()
-        self.real = {}  # the test's address for each address of a page
-
-    def translated(self, text):
-        real = lambda found: self.real.setdefault(found[0], f"{HOST}:{free_port()}")
-        return re.sub(r"\d+\.\d+\.\d+\.\d+:\d+", real, text).replace("/var/lib/quorate", self.path("data"))
-
     def servers(self, start, *addresses):
-        self.real.update({address: start().address for address in addresses})
-        return [self.real[address] for address in addresses]
+        return {address: start().address for address in addresses}
 
-    def start(self, text):
-        admin = f'[admin]\nlisten = "{HOST}:{free_port()}"\n'
-        return self.quorate_with(
-            self.write(f"{len(self.proxies)}.toml", "workers = 1\n" + self.translated(text) + admin)
-        )
+    def import_and_back(self, reader, load):
+        for port in 6381, 6380:
+            reader.interact("import redis", "following the changes", load.pause)
+            load.move(redis_at(f"{HOST}:{port}"))
 
-    def imports(self, proxy, name):
-        """Runs the page's import and its way back, with a change at the source of each."""
-        commands = re.findall(r"`quorate (import redis .*?)`", self.translated(Guide(PAGES, name).text))
-        self.assertEqual(len(commands), 2)
-        for number, words in enumerate(command.split() for command in commands):
-            source, target = self.client(words[2]), self.client(proxy.address(words[4]))
-            must(source, [("SET", key, number) for key in KEYS[number * 10 :]] + [("DEL", KEYS[0])])
-            child = self.spawn(
-                [QUORATE, *words, "--admin", proxy.admin], self.path(f"import-{number}.log"), stdin=subprocess.PIPE
-            )
-            wait_until(lambda: not child.runs() or "following the changes" in child.log(), "the copy", 60)
-            self.assertTrue(child.runs(), child.log())
-            must(source, [("APPEND", key, "changed") for key in KEYS[20:]] + [("DEL", KEYS[50])])
-            child.process.communicate(b"\n")
-            self.assertEqual(child.process.returncode, 0, child.log())
-            keys = picture(source)
-            keys.pop(b"~q:view", None)  # the source is also the server of a `none` pool
-            self.same(picture(target), keys)
-
-    def test_every_file_passes_the_check(self):
-        names = glob.glob("*.md", root_dir=PAGES)
-        self.assertEqual(len(names), 6)
-        for name in names:
-            self.assertTrue(blocks(name), name)
-            for text in blocks(name):
-                self.ok(run(QUORATE, "check", self.write("page.toml", text)))
+    def test_each_page_has_a_test(self):
+        self.assertEqual(unfollowed_pages(ComingFrom, "coming-from") - FOLLOWED_IN_SOAK, set())
 
     @slow
+    @follows("coming-from/redis.md")
     def test_one_redis_moves_into_a_quorum_pool_and_back(self):
-        self.servers(self.redis, "10.0.0.1:6379", "10.0.1.1:6379", "10.0.1.2:6379", "10.0.1.3:6379")
-        self.imports(self.start(blocks("redis.md")[1]), "redis.md")
+        real = self.servers(self.redis, "10.0.0.1:6379", "10.0.1.1:6379", "10.0.1.2:6379", "10.0.1.3:6379")
+        reader, server = Reader(self, real), redis_at(real["10.0.0.1:6379"])
+        load = MovingLoad(self, server)
+        reader.through("status")
+        load.move(redis_at(f"{HOST}:6380"))
+        self.import_and_back(reader, load)
+        load.move(server)
 
     @slow
+    @follows("coming-from/redis-cluster.md")
     def test_a_redis_cluster_moves_into_a_pool_and_back_and_has_a_backup(self):
         self.cluster()
-        self.real = {"10.0.0.1:6379": self.nodes[0].address, "10.0.0.2:6379": self.nodes[1].address}
-        self.servers(self.redis, "10.0.1.1:6379", "10.0.1.2:6379")
-        proxy = self.start(blocks("redis-cluster.md")[1])
-        self.refused(self.cli(proxy, "import", "redis", self.nodes[0].address, "-p", "new"), "only a part of the keys")
-        self.imports(proxy, "redis-cluster.md")
-        self.assertIn("saved 98 keys", self.ok(self.cli(proxy, "backup", "-p", "old", self.path("backup"))))
+        real = {"10.0.0.1:6379": self.nodes[0].address, "10.0.0.2:6379": self.nodes[1].address}
+        reader = Reader(self, {**real, **self.servers(self.redis, "10.0.1.1:6379", "10.0.1.2:6379")})
+        reader.through("status")
+        load = MovingLoad(self, redis_at(f"{HOST}:6380"))
+        reader.until("import redis")
+        self.refused(reader.run(f"quorate import redis {self.nodes[0].address} -p new"), "only a part of the keys")
+        self.import_and_back(reader, load)
+        self.assertIn("saved 16 keys", reader.must("quorate backup -p old backup"))
+
+    def sentinels(self, hosts):
+        """Returns three Sentinels that monitor a primary with two replicas."""
+        login = f'save ""\nrepl-diskless-sync-delay 0\nrequirepass {PASSWORD}\nmasterauth {PASSWORD}\n'
+        hosts.redis("10.0.1.1:6379", login)
+        for number in 2, 3:
+            hosts.redis(f"10.0.{number}.1:6379", login + "replicaof 10.0.1.1 6379\n")
+        wait_until(lambda: ask("10.0.1.1:6379", "INFO", "replication").count(b"state=online") == 2, "the replicas")
+        sentinels = [hosts.redis(f"10.0.9.{number}:26379", MONITOR, "--sentinel") for number in (1, 2, 3)]
+        self.wait_for_monitors(sentinels)
+        return sentinels
+
+    def wait_for_monitors(self, sentinels):
+        for one in sentinels:
+            wait_until(lambda: b"status=ok,address=10.0.1.1:6379,slaves=2" in ask(one.address, "INFO"), "a monitor", 40)
 
     @slow
-    def test_sentinel_is_kept_and_then_replaced_and_the_servers_are_given_back(self):
-        primary = self.shard_server()
-        replica = self.shard_server("--replicaof", HOST, str(primary.port))
-        self.real = {"10.0.0.1:6379": primary.address, "10.0.0.2:6379": replica.address}
-        address = self.translated("10.0.9.1:26379")
-        config = self.write(
-            "sentinel.conf",
-            f"bind {HOST}\nport {address.split(':')[1]}\nsentinel monitor mymaster {HOST} {primary.port} 1\n",
+    @follows("coming-from/sentinel.md")
+    def test_sentinel_is_kept_and_replaced_and_comes_back_without_an_error(self):
+        hosts = Hosts(self)
+        hosts.env["QUORATE_PASSWORD"] = PASSWORD
+        sentinels = self.sentinels(hosts)
+        reader, primary = Reader(self, hosts=hosts), [redis_at("10.0.1.1:6379", PASSWORD)] * 3
+        load = MovingLoad(self, *primary)
+        reader.through("status")
+        load.move(*(redis_at(f"{host}:6380", PASSWORD) for host in HOSTS))
+        self.assertIn("saved 48 keys", reader.must("quorate backup backup"))
+        waiting = [self.client(f"{host}:6380") for host in HOSTS for _ in range(2)]
+        for subscriber, consumer in zip(waiting[::2], waiting[1::2]):
+            must(subscriber, [("AUTH", PASSWORD), ("SUBSCRIBE", "news")])
+            must(consumer, [("AUTH", PASSWORD)])
+            consumer.send("BLPOP", "jobs", 0)
+
+        reader.until("SENTINEL REMOVE")
+        reader.must("copy replace")
+        self.refused(reader.run("quorate upgrade"), "a Sentinel still manages 10.0.1.1:6379")
+        self.assertIn("run quorate upgrade at each proxy", reader.run("quorate apply --yes").stderr)
+        reader.through("status")
+        wait_until(lambda: reader.must("quorate backend list").count("in-sync") == 2, "both replicas")
+        reader.through("apply")
+        for one in sentinels:
+            one.kill()
+            self.assertEqual(ask(one.start().address, "SENTINEL", "MASTERS"), [])
+        load.check()
+
+        reader.until("pool remove")
+        for host in HOSTS:
+            self.assertRegex(reader.must(f"ssh {host} quorate status -o json"), r'"kind": ?"sentinel"')
+        reader.to_the_end()
+        self.wait_for_monitors(sentinels)
+        load.move(*primary)
+        ask("10.0.1.1:6379", "PUBLISH", "news", "back")
+        ask("10.0.1.1:6379", "RPUSH", "jobs", *["job"] * 3)
+        self.assertEqual([one.read()[-1] for one in waiting], [b"back", b"job"] * 3)
+
+    @slow
+    @follows("coming-from/twemproxy.md")
+    def test_the_clients_of_twemproxy_find_their_keys(self):
+        reader, (one, two) = Reader(self), (self.redis().address for _ in range(2))
+        file = reader.folder / "nutcracker.yml"
+        file.write_text(
+            f"cache:\n  listen: {HOST}:22121\n  redis: true\n  hash: fnv1a_64\n  distribution: ketama\n"
+            f"  servers:\n    - {one}:1 one\n    - {two}:2 two\n"
         )
-        sentinel = Server(self, ["redis-server", config, "--sentinel"], address).start()
-        kept, replaced = blocks("sentinel.md")
-        proxy = self.start(kept)
-        must(self.client(proxy.address("main")), [("SET", "k", "v")])
-        self.assertIn("saved 1 key", self.ok(self.cli(proxy, "backup", self.path("backup"))))
-        replica_client = self.client(replica.address)
-        wait_until(lambda: replica_client.ask("GET", "k") == b"v", "the replica to follow")
-        sentinel.kill()
-        proxy.end()
+        words = "nutcracker", "-o", "/dev/stderr", "-c", file, "-a", HOST, "-s", str(free_port())
+        Server(self, words, f"{HOST}:22121").start()
+        old, new = redis_at(f"{HOST}:22121"), redis_at(f"{HOST}:22122")
+        load = MovingLoad(self, old, old)
+        reader.to_the_end()
+        load.move(new, new)
+        load.move(old, old)
 
-        proxy = self.start(replaced)
-        wait_until(lambda: "in-sync" in self.cli(proxy, "backend", "list").stdout, "the replica to be in sync")
-        self.assertEqual(self.client(proxy.address("main")).ask("APPEND", "k", "w"), 2)
-        self.ok(self.cli(proxy, "pool", "release", "--yes"))
-        replica_client = self.client(replica.address)
-        self.client(primary.address).ask("APPEND", "k", "x")
-        wait_until(lambda: replica_client.ask("GET", "k") == b"vwx", "the replica to follow again")
+    @slow
+    @follows("coming-from/libmemcached.md")
+    def test_the_clients_of_pylibmc_find_their_keys(self):
+        real = self.servers(self.memcached, *(f"10.0.{pool}.{host}:11211" for pool in range(3) for host in (2, 1)))
+        reader, servers = Reader(self, real), list(real.values())
+        direct = (
+            memcached_at(*servers[:2]),
+            memcached_at(*servers[2:4], ketama=True),
+            memcached_at(servers[4], servers[5] + ":2", ketama_weighted=True),
+        )
+        load = MovingLoad(self, *direct)
+        reader.to_the_end()
+        load.move(*(memcached_at(f"{HOST}:{port}") for port in (11311, 11312, 11313)))
+        load.move(*direct)
 
-    def test_the_keys_of_twemproxy_are_found(self):
-        self.servers(self.redis, "10.0.0.1:6379", "10.0.0.2:6379")
-        old = self.write("nutcracker.yml", self.translated(blocks("twemproxy.md", "yaml")[0]))
-        address = self.real["127.0.0.1:22121"]
-        nutcracker = Server(
-            self, ["nutcracker", "-o", "/dev/stderr", "-c", old, "-a", HOST, "-s", str(free_port())], address
-        ).start()
-        must(self.client(address), [("SET", key, key) for key in KEYS])
-        nutcracker.kill()
-        converted = self.ok(run(QUORATE, "import", "twemproxy", old))
-        self.real.update({one: one for one in self.real.values()})
-        for text in blocks("twemproxy.md")[0], converted:
-            self.assertEqual(
-                self.client(self.start(text).address("cache")).ask("MGET", *KEYS), [key.encode() for key in KEYS]
-            )
-
-    def test_the_keys_of_pylibmc_are_found(self):
-        first, second = self.servers(self.memcached, "10.0.0.2:11211", "10.0.0.1:11211")
-        clients = ({}, second), ({"ketama": True}, second), ({"ketama_weighted": True}, second + ":2")
-        for text, (behaviors, last) in zip(blocks("libmemcached.md"), clients, strict=True):
-            items = {key: str(behaviors) for key in KEYS}
-            pylibmc.Client([first, second]).flush_all()
-            pylibmc.Client([first, last], behaviors=behaviors).set_multi(items)
-            proxy = self.start(text)
-            self.assertEqual(pylibmc.Client([proxy.address("cache")]).get_multi(KEYS), items)
-            proxy.end()
-
+    @slow
+    @follows("coming-from/mcrouter.md")
     def test_the_items_of_a_server_with_another_placement_warm_a_new_pool(self):
-        self.servers(self.memcached, "10.0.1.1:11211", "10.0.1.2:11211", "10.0.2.1:11211")
-        old, (server,) = self.memcached_pool(1)
-        items = {key: key for key in [*KEYS, "session:1"]}
-        pylibmc.Client([server.address]).set_multi(items)
-        proxy = self.start(blocks("mcrouter.md")[0])
-        self.ok(self.cli(old, "backup", self.path("backup")))
-        self.ok(self.cli(proxy, "restore", "-p", "cache", self.path("backup")))
-        self.assertEqual(pylibmc.Client([proxy.address("cache")]).get_multi(list(items)), items)
+        real = self.servers(self.memcached, "10.0.0.1:11211", "10.0.1.1:11211", "10.0.1.2:11211", "10.0.2.1:11211")
+        reader, old = Reader(self, real), pylibmc.Client([real["10.0.0.1:11211"]])
+        old.set("session:1", "alice")
+        load = MovingLoad(self, memcached_at(real["10.0.0.1:11211"]))
+        reader.until("backup")
+        load.pause()
+        reader.through("restore")
+        load.move(memcached_at(f"{HOST}:5001"))
+        self.assertEqual(pylibmc.Client([real["10.0.2.1:11211"]]).get("session:1"), "alice")
+        reader.to_the_end()
+        self.assertEqual(old.get_multi(["session:1", *load.clients[0].bounds]), {})
 
 
 if __name__ == "__main__":

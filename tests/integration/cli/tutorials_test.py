@@ -1,84 +1,76 @@
-"""Does what the pages in docs/tutorials say: saves their files, and types their commands.
+"""Does what the pages in docs/tutorials say, under a checked load."""
 
-Only the host changes: each run has its own loopback address. A reader types more slowly than this
-test, so a command is repeated until it succeeds, and prints what the page shows."""
-
-import glob
-import os
-import re
-import time
-
-from harness import HOST, QUORATE, REPORTS, Test, main, run, slow, wait_until
-from harness.guides import DOCS, Guide
-
-
-def on_own_host(text):
-    return text.replace("127.0.0.1", HOST)
+from harness import HOST, Test, main, slow, wait_until
+from harness.guides import Reader, follows, unfollowed_pages
+from harness.hosts import HOSTS, Hosts
+from harness.moving_load import MovingLoad, redis_at
 
 
 class Tutorials(Test):
-    def setUp(self):
-        super().setUp()
-        os.mkdir(self.path("bin"))
-        os.symlink(QUORATE, self.path("bin/quorate"))
-        self.env.update(PATH=f"{self.folder}/bin:{self.env['PATH']}", QUORATE_ADMIN=f"{HOST}:9180")
-
-    def start(self, command, variable):
-        log = self.path(f"job-{len(self.children)}.log")
-        child = self.spawn(["bash", "-c", f"exec env {command}"], log, env=self.env, cwd=self.folder)
-        if variable:
-            self.env[variable] = str(child.pid)
-
-    def type(self, command, shown):
-        """The last line of `shown` may be "…", which stands for any further output."""
-        script = command.replace("redis-cli", f"redis-cli -h {HOST} --no-raw")  # as on a terminal
-        pattern = re.escape(shown or "…\n").replace(re.escape("…\n"), ".*")
-        done = None
-
-        def works():
-            nonlocal done
-            if done:
-                time.sleep(0.1)
-            done = run("bash", "-o", "pipefail", "-c", script, env=self.env, cwd=self.folder)
-            return done.returncode == 0 and re.fullmatch(pattern, done.stdout, re.S)
-
-        try:
-            wait_until(works, command, 60)
-        except AssertionError:
-            self.fail(f"$ {command}\n{done.stdout}{done.stderr}exit code {done.returncode}; the page shows:\n{shown}")
-
-    def follow(self, name):
-        guide = Guide("tutorials", name)
-        for file, text in guide.files().items():
-            self.write(file, on_own_host(text))
-        self.assertGreater(len(guide.commands()), 10)
-        for command, shown in guide.commands():
-            command = on_own_host(command)
-            if job := re.fullmatch(r"(.*) &(?: (\w+)=\$!)?", command):
-                self.start(*job.groups())
-            elif exported := re.fullmatch(r"export (\w+)=(\S+)", command):
-                self.env[exported[1]] = exported[2]
-            else:
-                self.type(command, on_own_host(shown))
-        for path in glob.glob(self.path("*.log")):
-            with open(path, errors="replace") as file:
-                self.assertNotRegex(file.read(), REPORTS)
-
     def test_each_tutorial_has_a_test(self):
-        self.assertEqual(
-            sorted(os.listdir(os.path.join(DOCS, "tutorials"))), ["failover.md", "sidecars.md", "twemproxy.md"]
-        )
+        self.assertEqual(unfollowed_pages(Tutorials, "tutorials"), set())
 
     @slow
+    @follows("tutorials/failover.md")
     def test_one_redis_gets_a_replica_and_failover(self):
-        self.follow("failover.md")
-
-    def test_twemproxy_is_replaced_without_a_miss(self):
-        self.follow("twemproxy.md")
+        reader = Reader(self)
+        server, proxy = (redis_at(f"{HOST}:{port}", "my-password") for port in (7001, 6380))
+        reader.through("SET greeting")
+        load = MovingLoad(self, server)
+        reader.through("GET greeting")
+        load.move(proxy)
+        reader.until("pool release")
+        load.check(allows_errors=True)  # a write in flight at a failover may be unknown
+        reader.to_the_end()
+        load.move(server)
 
     @slow
+    @follows("tutorials/twemproxy.md")
+    def test_twemproxy_is_replaced_without_a_miss(self):
+        reader = Reader(self)
+        old, new = (redis_at(f"{HOST}:{port}", "cache-password") for port in (22121, 22122))
+        reader.through("MSET")
+        load = MovingLoad(self, old, old)
+        reader.until("kill")
+        load.move(old, new)
+        reader.to_the_end()
+        load.clients[1].connect = old
+        load.check(allows_errors=True)  # the clients connect again
+        load.check()
+
+    @slow
+    @follows("tutorials/sidecars.md")
     def test_three_sidecars_share_a_quorum_pool(self):
-        self.follow("sidecars.md")
+        reader = Reader(self)
+        reader.through("GET session:2")
+        load = MovingLoad(self, *(redis_at(f"{HOST}:638{number}", "client-password") for number in range(3)))
+        reader.until("kill -9 $sidecar")
+        load.check()
+        reader.to_the_end()
+        load.check(allows_errors=True)
+
+    @slow
+    @follows("tutorials/three-hosts.md")
+    def test_a_trial_becomes_three_hosts_and_one_apply_changes_them(self):
+        hosts = Hosts(self)
+        for number in 1, 2, 3:
+            hosts.redis(f"10.0.{number}.1:6379", 'save ""\n')
+        reader = Reader(self, hosts=hosts)
+        load = MovingLoad(self, *[redis_at("10.0.1.1:6379")] * 3)
+        reader.until("sed")
+        wait_until(lambda: reader.run("quorate member list").stdout.count("voter") == 2, "two more voters")
+        reader.wait_until_ready()
+        load.move(*(redis_at(f"{host}:6380") for host in HOSTS))
+
+        reader.through("sed")
+        reader.must("cp hosts/quorate.toml /etc/quorate")
+        refused = reader.run("quorate apply --yes")
+        self.assertRegex(refused.stderr, r"proxy b: its /etc/quorate/quorate.toml differs.*\n.*nothing was changed")
+        self.assertIn("proxy c: its", reader.run("quorate diff").stdout)
+        reader.to_the_end()
+        for host in HOSTS:
+            reader.must(f"ssh {host} quorate diff")
+        load.check()
 
 
 if __name__ == "__main__":

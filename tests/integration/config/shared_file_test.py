@@ -1,0 +1,58 @@
+"""Three hosts have the same file. After it has been copied, one `quorate apply` makes any change."""
+
+import base64
+
+from harness import Test, main, slow, wait_until
+from harness.guides import Reader
+from harness.hosts import HOSTS, Hosts
+from harness.moving_load import MovingLoad, redis_at
+
+FILE = "/etc/quorate/quorate.toml"
+OTHER_POOL = """[pool.other]
+protocol = "redis"
+listen = "127.0.0.1:6381"
+backends = [{ address = "10.0.4.1:6379", password = "word" }]
+"""
+
+
+class SharedFile(Test):
+    @slow
+    def test_the_service_of_a_trial_grows_and_apply_reloads_all_hosts(self):
+        hosts = Hosts(self)
+        hosts.env["QUORATE_PASSWORD"] = "word"
+        for number in 1, 2, 3, 4:
+            hosts.redis(f"10.0.{number}.1:6379", 'save ""\nrequirepass word\n')
+        shell = Reader(self, hosts=hosts)
+        shell.must(f"rm {FILE}; quorate init 10.0.1.1:6379 10.0.2.1:6379 --listen 0.0.0.0:6380 --dir /etc/quorate")
+        shell.must("chgrp quorate /etc/quorate/* && chmod 640 /etc/quorate/* && systemctl restart quorate")
+        shell.wait_until_ready()
+        load = MovingLoad(self, *[redis_at("10.0.0.1:6380", "word")] * 2)
+
+        steps = shell.must(f"quorate init 10.0.1.1:6379 10.0.2.1:6379 --proxy {','.join(HOSTS)} --dir new")
+        shell.must(f"(set -e\n{steps.partition('on each host:')[2]})")
+        wait_until(lambda: shell.run("quorate member list").stdout.count("voter") == 2, "two more voters")
+        shell.wait_until_ready()
+        load.check(allows_errors=True)  # the first proxy has restarted
+        load.move(*(redis_at(f"{host}:6380", "word") for host in HOSTS[:2]))
+
+        def apply(text, *flags):
+            (shell.folder / "new/quorate.toml").write_text(text)
+            for host in HOSTS:
+                shell.must(f"ssh {host} tee {FILE} < new/quorate.toml")
+            return shell.must(f"quorate apply --yes {' '.join(flags)} 2>&1")
+
+        text = (shell.folder / "new/quorate.toml").read_text()
+        text = text.replace("}],\n", '}, { address = "10.0.3.1:6379", password = "word" }],\n')
+        text += f'encrypt_prefixes = ["user:"]\nencrypt_keys = ["{base64.b64encode(bytes(range(32))).decode()}"]\n'
+        self.assertIn("at this proxy, and at b, c", apply(text + OTHER_POOL))
+        self.assertIn("pool remove", apply(text, "--prune"))
+        for host in HOSTS:
+            shell.must(f"ssh {host} quorate diff")
+        shell.must("ssh 10.0.0.3 systemctl stop quorate")
+        self.assertIn("proxy c is left out", apply(text + "max_clients = 777\n"))
+        shell.must("ssh 10.0.0.2 quorate diff")
+        load.check()
+
+
+if __name__ == "__main__":
+    main()
