@@ -1,6 +1,7 @@
 #include "proxy/cli/advise/advice.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>

@@ -1,6 +1,7 @@
 #include "proxy/cli/apply/apply_command.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>

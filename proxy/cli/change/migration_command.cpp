@@ -1,6 +1,7 @@
 #include "proxy/cli/change/migration_command.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <ostream>

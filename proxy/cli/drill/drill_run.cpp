@@ -1,6 +1,7 @@
 #include "proxy/cli/drill/drill_run.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 

@@ -1,6 +1,7 @@
 #include "proxy/cli/drill/drill_values.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <charconv>

@@ -1,6 +1,7 @@
 // The environment of a drill against quorate: a proxy's DrillApi starts and ends the drill's
 // leases.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <atomic>

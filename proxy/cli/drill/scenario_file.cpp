@@ -1,6 +1,7 @@
 #include "proxy/cli/drill/scenario_file.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <string>

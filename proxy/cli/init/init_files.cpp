@@ -1,6 +1,7 @@
 #include "proxy/cli/init/init_files.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <iterator>

@@ -1,6 +1,7 @@
 #include "proxy/cli/manual/manual_commands.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cctype>

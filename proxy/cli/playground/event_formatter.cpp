@@ -1,6 +1,7 @@
 #include "proxy/cli/playground/event_formatter.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <utility>
 

@@ -1,6 +1,7 @@
 #include "proxy/cli/playground/local_cluster.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <sys/un.h>

@@ -1,6 +1,7 @@
 #include "proxy/control/api/where.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <optional>

@@ -1,6 +1,7 @@
 #include "proxy/control/changes/operator_command.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>

@@ -1,6 +1,7 @@
 // Plans `quorate pool rollout`, which changes the key policies of a pool by one stage. The map
 // decides which changes are safe. Pure. Called by plan_operator_command().
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <optional>

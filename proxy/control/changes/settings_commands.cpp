@@ -1,6 +1,7 @@
 // Plans the commands that set what a file says about a ring or a server: `backend set`, and
 // `pool set` with a hash, a distribution, a hash tag, points or sharded prefixes. Pure.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <string>

@@ -1,6 +1,7 @@
 #include "proxy/control/faults/fault.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <chrono>
 #include <utility>

@@ -1,6 +1,7 @@
 #include "proxy/control/incidents/map_change_reporter.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 

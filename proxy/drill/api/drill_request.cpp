@@ -1,6 +1,7 @@
 #include "proxy/drill/api/drill_request.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>

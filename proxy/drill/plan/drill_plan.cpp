@@ -1,6 +1,7 @@
 #include "proxy/drill/plan/drill_plan.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>

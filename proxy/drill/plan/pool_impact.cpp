@@ -1,6 +1,7 @@
 #include "proxy/drill/plan/pool_impact.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>

@@ -1,6 +1,7 @@
 // The terminal text, the JUnit XML and the Markdown of a report. Every word from the JSON passes
 // wording::harmless() first, and is then escaped for its format.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <string>

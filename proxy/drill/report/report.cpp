@@ -1,6 +1,7 @@
 #include "proxy/drill/report/report.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>

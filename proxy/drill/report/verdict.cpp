@@ -1,6 +1,7 @@
 #include "proxy/drill/report/verdict.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>

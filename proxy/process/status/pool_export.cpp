@@ -1,6 +1,7 @@
 #include "proxy/process/status/pool_export.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <vector>

@@ -1,6 +1,7 @@
 #include "proxy/control/migration/io/migration_survey.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>
