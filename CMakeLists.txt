@@ -6,6 +6,7 @@ project(quorate VERSION 0.3.0 LANGUAGES C CXX)
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and the scan needs a further tool
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_OPTIMIZE_DEPENDENCIES ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
@@ -27,6 +28,11 @@ add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Woverl
                     -Wimplicit-fallthrough -Wundef -Wno-missing-field-initializers)
 # gcc 12 warns falsely about "text" + std::to_string(…) (gcc bug 105651).
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
+# All members of a cluster must compute equal results. On ARM, char is unsigned by default, and a
+# multiplication is fused with an addition, which rounds differently.
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  add_compile_options(-fsigned-char -ffp-contract=off)
+endif()
 # Line tables are enough for stack traces and profiles. The preset "debug" has full debug information.
 add_compile_options($<$<CONFIG:RelWithDebInfo>:-g1>)
 # For code that takes longer to optimize than to run. gcc compiles faster at -Og than even at -O0,
@@ -49,19 +55,7 @@ endif()
 include_directories(${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
 configure_file(proxy/version.h.in proxy/version.h @ONLY)
 
-find_package(PkgConfig REQUIRED)
-find_package(Threads REQUIRED)
-find_package(OpenSSL REQUIRED)
-find_package(fmt REQUIRED)
-find_package(spdlog REQUIRED)
-find_package(yaml-cpp REQUIRED)
-find_library(HASHKIT hashkit REQUIRED)  # libmemcached's hash functions
-find_library(MINIZIP minizip REQUIRED)
-find_library(ZSTD zstd REQUIRED)
-pkg_check_modules(LIBUV REQUIRED IMPORTED_TARGET libuv)
-pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
-pkg_check_modules(LLHTTP IMPORTED_TARGET libllhttp)
-
+include(conf/cmake/libraries.cmake)
 include(conf/cmake/units.cmake)
 
 # Builds a library from all sources in the given folders and their subfolders. ONLY and EXCEPT take a
@@ -134,7 +128,7 @@ target_link_libraries(quorate_storage PUBLIC quorate_consensus)
 quorate_library(quorate_tls backends/tls)
 target_link_libraries(quorate_tls PUBLIC quorate_base OpenSSL::SSL)
 quorate_library(quorate_config proxy/config HEADERS cluster)
-target_link_libraries(quorate_config PUBLIC quorate_backends quorate_tls fmt::fmt yaml-cpp)
+target_link_libraries(quorate_config PUBLIC quorate_backends quorate_tls fmt::fmt ${YAML_CPP})
 
 # The I/O layer.
 quorate_library(quorate_io backends/io proxy/common proxy/client proxy/worker EXCEPT "keys|json"
@@ -151,7 +145,6 @@ if(LLHTTP_FOUND)
   target_compile_definitions(quorate_admin PRIVATE QUORATE_LLHTTP)
   target_link_libraries(quorate_admin PRIVATE PkgConfig::LLHTTP)
 else()  # Debian 12 has only llhttp's predecessor.
-  find_library(HTTP_PARSER http_parser REQUIRED)
   target_link_libraries(quorate_admin PRIVATE ${HTTP_PARSER})
 endif()
 quorate_library(quorate_control_io proxy/control proxy/drill ONLY io HEADERS control)
@@ -223,8 +216,6 @@ if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT QUORATE_SANITIZE)
 endif()
 
 if(QUORATE_TESTS)
-  pkg_check_modules(LIBMEMCACHED REQUIRED IMPORTED_TARGET libmemcached)
-  pkg_check_modules(LUA51 REQUIRED IMPORTED_TARGET lua5.1)
   enable_testing()
   add_subdirectory(tests)
   add_subdirectory(bench EXCLUDE_FROM_ALL)
