@@ -8,7 +8,7 @@ make build          build the optimized program, build/quorate
 make install        install it with man pages, completion and a systemd unit (PREFIX, DESTDIR)
 make deb            build a Debian package in build/; make tarball: an archive for any Linux;
                     make image: a container image. See docs/operating/install.md
-make dist           build all three in build/dist (DIST), with checksums and the libraries' licences
+make dist           build all three and the Helm chart in build/dist (DIST), with checksums and an SBOM
 make test           run every kind of test, without optimization (ONLY=relay: one part;
                     ONLY=integration/pubsub: one file; ONLY=list lists the parts)
 make test-all       make test, then the slow cases (ONLY=slow), many seeds (ONLY=simulation)
@@ -33,7 +33,7 @@ make bench NAME=tls run another benchmark of docs/reference/benchmarks.md. NAME 
 make docs           build the documents as a site with search, in build/site
 make screenshots    make the pictures in docs/images from a playground and a drill
 make record-release keep the files and frames of this version in tests/releases/, for a release
-make deps           install the Debian packages for building; deps-test: also those for the tests
+make deps           install the packages for building, on Debian 12 or 13; deps-test: also for the tests
 make clean          delete all build folders
 endef
 

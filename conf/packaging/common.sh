@@ -71,9 +71,9 @@ put_service() {
 libraries() { ldd "$PROGRAM" | sed -n 's,^.* => \(/.*\) (0x.*,\1,p'; }
 loader() { readelf -l "$PROGRAM" | sed -n 's/.*interpreter: \(.*\)]/\1/p'; }
 
-# Prints the Debian packages of the libraries that the program loads.
-loaded_packages() {
-  libraries | xargs realpath | sed -E 's,^(/usr)?,*,' | xargs dpkg-query -S | cut -d : -f 1 | sort -u
+# Reads paths of libraries, and prints their Debian packages.
+to_packages() {
+  xargs realpath | sed -E 's,^(/usr)?,*,' | xargs dpkg-query -S | cut -d : -f 1 | sort -u
 }
 
 # license_of PACKAGE: the licence of most of its files. glibc and gcc name theirs only in prose.
@@ -85,19 +85,11 @@ license_of() {
   esac
 }
 
-# Prints a page with each library whose code is in the program or in a package.
-list_libraries() {
+# Prints a line for each library whose code is in the program or in a package. Tabs separate its
+# Debian package, version, architecture, source, version of the source, use and licence.
+library_rows() {
   local packages package license use
-  packages=$(loaded_packages)
-  cat << END
-# The libraries of quorate $VERSION
-
-The tarball and the image contain the shared libraries; the Debian package depends on them. All are Debian's, unchanged.
-Single files of a library may have other licences. In the tarball and the image, share/doc/quorate/libraries has all texts.
-
-| Debian package | source | version | use | licence |
-|---|---|---|---|---|
-END
+  packages=$(libraries | to_packages)
   for package in $packages "${COMPILED_IN[@]}"; do
     package+=:$(dpkg-query -W -f '${Architecture}\n' "$package" | grep -x -e all -e "$(dpkg --print-architecture)")
     case $package in
@@ -107,14 +99,29 @@ END
       *) use=shared ;;
     esac
     license=$(license_of "$package")
-    dpkg-query -W -f "| \${Package} | \${source:Package} | \${source:Version} | $use | $license |\n" "$package"
+    dpkg-query -W -f '${Package}\t${Version}\t${Architecture}\t${source:Package}\t${source:Version}\t' "$package"
+    printf '%s\t%s\n' "$use" "$license"
   done
+}
+
+# Prints these libraries as a page.
+list_libraries() {
+  cat << END
+# The libraries of quorate $VERSION
+
+The tarball and the image contain the shared libraries. The Debian package contains fmt, hiredis, spdlog and yaml-cpp, and depends on the others.
+All are Debian's builds. Single files of a library may have other licences. In the tarball and the image, share/doc/quorate/libraries has all texts.
+
+| Debian package | source | version | use | licence |
+|---|---|---|---|---|
+END
+  library_rows | awk -F '\t' '{ print "| " $1 " | " $4 " | " $5 " | " $6 " | " $7 " |" }'
 }
 
 # put_notices FOLDER: the licences of the bundled libraries, and the versions of their sources.
 put_notices() {
   local packages package
-  mapfile -t packages < <(loaded_packages)
+  mapfile -t packages < <(libraries | to_packages)
   packages+=("${COMPILED_IN[@]}")
   for package in "${packages[@]}"; do
     install -D -m 644 "/usr/share/doc/$package/copyright" "$1/$package"

@@ -1,6 +1,6 @@
-"""`make soak ONLY=debian`: the life of the package in a fresh Debian 12, which boots its own systemd in
-a container without a network. Needs root. DEBIAN_MIRROR names the mirror; DEBIAN_ROOT names a folder
-in which the system is kept for the next run."""
+"""`make soak ONLY=debian`: the life of the package in a fresh Debian 12 and 13. Each boots its own
+systemd in a container without a network. Needs root, and a program that was built on Debian 12.
+DEBIAN_MIRROR names the mirror; DEBIAN_ROOT names a folder in which the systems are kept for the next run."""
 
 import os
 import re
@@ -16,15 +16,15 @@ exec systemd-nspawn --quiet --boot --register=no --keep-unit --private-network -
 
 
 class Debian(PackageTest):
-    def bootstrap(self, package):
+    def bootstrap(self, release, package):
         """Returns the root of a new system that has the dependencies of the package, and Redis."""
-        kept = os.environ.get("DEBIAN_ROOT", self.path("kept"))
+        kept = os.path.join(os.environ.get("DEBIAN_ROOT", self.folder), release)
         if not os.path.exists(kept):
             self.must(
                 "debootstrap",
                 "--variant=minbase",
                 "--include=systemd,systemd-sysv,dbus,redis-server",
-                "bookworm",
+                release,
                 kept,
                 MIRROR,
                 timeout=1800,
@@ -91,9 +91,15 @@ class Debian(PackageTest):
     def check_inside_serves(self, port=6380):
         wait_until(lambda: self.attempt(f"redis-cli -p {port} set k v").stdout == "OK\n", "a write", 60)
 
-    def test_the_package_installs_serves_reloads_upgrades_recovers_and_goes(self):
+    def test_on_debian_12_the_package_installs_serves_reloads_upgrades_recovers_and_goes(self):
+        self.check_package_on("bookworm")
+
+    def test_on_debian_13_the_same_package_does_the_same(self):
+        self.check_package_on("trixie")
+
+    def check_package_on(self, release):
         package, _ = self.pack("packaging/deb")
-        root = self.bootstrap(package)
+        root = self.bootstrap(release, package)
         shutil.copy(package, f"{root}/root/quorate.deb")
         shutil.copy(f"{SOURCE}/conf/systemd/quorate.socket", f"{root}/root")
         self.boot(root)

@@ -9,9 +9,9 @@ import sys
 import tempfile
 import unittest
 
-from deployment.jail import USER, in_jail_of, jailed
-from deployment.packages import PackageTest, read
-from harness import HOST, QUORATE, SANITIZED, SOURCE, free_port, main, run, slow, wait_until
+from deployment.jail import jailed
+from deployment.packages import PackageTest, on_loopback, read
+from harness import QUORATE, SANITIZED, SOURCE, kubernetes_program, main, run, slow
 from harness.guides import Guide
 from harness.resp import Resp
 from harness.upgrades import UpgradeTest, upgrade
@@ -27,13 +27,6 @@ def size_of(folder):
 def is_optimized():
     cache = os.path.join(os.path.dirname(QUORATE), "CMakeCache.txt")
     return not SANITIZED and os.path.exists(cache) and "CMAKE_BUILD_TYPE:STRING=Rel" in read(cache)
-
-
-def on_loopback(text, backend):
-    """Returns a shipped configuration with addresses of this test, and the address of its pool."""
-    address = f"{HOST}:{free_port()}"
-    text = re.sub(r"[\d.]+:6380", address, text).replace("127.0.0.1:6379", backend.address)
-    return re.sub(r"[\d.]+:9180", f"{HOST}:{free_port()}", text), address
 
 
 @functools.cache
@@ -158,10 +151,23 @@ class Packages(PackageTest):
             )
 
     @slow
+    def test_a_release_has_an_sbom_with_the_same_libraries_and_a_chart_that_helm_accepts(self):
+        sbom = json.loads(read(released("*.cdx.json")))
+        self.assertEqual((sbom["bomFormat"], sbom["metadata"]["component"]["version"]), ("CycloneDX", self.version()))
+        names = re.findall(r"(?m)^\| (\S+) \|", read(released("LIBRARIES.md")))
+        self.assertEqual([one["name"] for one in sbom["components"]], names)
+        for one in sbom["components"]:
+            self.assertRegex(one["purl"], r"^pkg:deb/debian/[\w.%-]+@[\w.%~-]+\?arch=\w+&distro=debian-\d+&upstream=")
+        chart = self.must(kubernetes_program("helm"), "show", "chart", released("*.tgz"))
+        self.assertIn(f"\nversion: {self.version()}\n", chart)
+
+    @slow
     def test_the_debian_package_passes_lintian_and_has_its_symbols_apart(self):
         package, symbols = released("quorate_*.deb"), released("quorate-dbgsym_*.deb")
         self.must("lintian", "--allow-root", "--fail-on", "error,warning", package)
         self.assertRegex(self.must("dpkg-deb", "--field", package, "Depends"), r"libc6 \(>= .*libuv1 \(>= ")
+        # The packages of these libraries have other names in Debian 13.
+        self.assertNotRegex(self.must("dpkg-deb", "--field", package, "Depends"), "fmt|hiredis|spdlog|yaml")
         build_id = re.search(r"Build ID: (\w\w)(\w+)", self.must("readelf", "-n", QUORATE))
         self.assertIn(
             f"usr/lib/debug/.build-id/{build_id[1]}/{build_id[2]}.debug", self.must("dpkg-deb", "--contents", symbols)
@@ -170,8 +176,7 @@ class Packages(PackageTest):
     @slow
     def test_the_image_is_small_and_serves_without_root_on_a_read_only_root(self):
         (context,) = self.pack("container/image")
-        jailed(self.path("probe"))
-        buildah = ["buildah", "--root", self.path("store"), "--runroot", self.path("run"), "--storage-driver=vfs"]
+        buildah = self.buildah()
         self.must(*buildah, "build", "--isolation=chroot", "--format=docker", "-t", "quorate", context)
         self.must(*buildah, "pull", "docker-archive:" + released("*-image-*"))
         name = f"quorate:{self.version()}"
@@ -181,26 +186,9 @@ class Packages(PackageTest):
         built["Labels"].pop("io.buildah.version")
         for key in "User", "Env", "ExposedPorts", "Labels", "Entrypoint", "Cmd", "Healthcheck", "Volumes", "WorkingDir":
             self.assertEqual(image[key] or None, built[key] or None)
-        self.assertEqual(image["User"], f"{USER}:{USER}")
-        root = self.must(*buildah, "mount", self.must(*buildah, "from", "--pull-never", name).strip()).strip()
-        self.assertEqual(os.stat(f"{root}/var/lib/quorate").st_uid, USER)
+        root = self.check_image_serves(name, image)
         if is_optimized():
             self.assertLessEqual(size_of(root), 24 << 20)  # the libraries vary with Debian's updates
-
-        server = self.redis()
-        text, address = on_loopback(read(root, "etc/quorate/quorate.toml"), server)
-        binds = {
-            "/etc/quorate/quorate.toml": self.write("quorate.toml", text),
-            "/etc/hosts": self.write("hosts", f"{HOST} redis\n"),
-        }
-        env = dict((one.split("=", 1) for one in image["Env"]), QUORATE_BACKEND=f"redis:{server.port}")
-        admin = ["--admin", re.search(r'\[admin\]\nlisten = "(.*)"', text)[1]]
-        check = jailed(root, *image["Healthcheck"]["Test"][1:], *admin, binds=binds)
-        self.assertNotEqual(run(*check, env=env).returncode, 0)
-        proxy = self.spawn(jailed(root, *image["Entrypoint"], *image["Cmd"], binds=binds), self.path("log"), env=env)
-        self.check_serves(proxy, address)
-        wait_until(lambda: run(*check, env=env).returncode == 0, "the health check to pass")
-        self.must(*in_jail_of(proxy, "/usr/bin/quorate", "reload", *admin), env=env)
 
 
 class Tarball(UpgradeTest, PackageTest):
