@@ -39,6 +39,8 @@ endef
 
 # Debian has nutcracker and haproxy in /usr/sbin, which is only in the PATH of root.
 export PATH := $(PATH):/usr/sbin
+# The tests need Redis 7.0. On Debian 13, `make deps-test` unpacks it there.
+test test-all check soak coverage suites: PATH := $(CURDIR)/build-servers/redis-7.0/usr/bin:$(PATH)
 PYTHON := /usr/bin/python3 -B
 RELEASE := conf/cmake/build release
 SIMULATIONS := $(sort $(patsubst tests/simulation/%/main.cpp,%,$(wildcard tests/simulation/*/main.cpp)))

@@ -29,7 +29,8 @@ as_root() {
 
 # as_user COMMANDS runs them in the user's copy of the sources.
 as_user() {
-  local variables=(PATH=/usr/bin ${NODE_EXTRA_CA_CERTS:+NODE_EXTRA_CA_CERTS=/etc/npm-ca.crt})
+  local variables=(PATH=/usr/bin ${DEBIAN_MIRROR:+"DEBIAN_MIRROR=$DEBIAN_MIRROR"})
+  variables+=(${NODE_EXTRA_CA_CERTS:+NODE_EXTRA_CA_CERTS=/etc/npm-ca.crt})
   as_root "cd $HOME_OF_SOURCES; runuser -u user -- env ${variables[*]} bash -ec ${1@Q}"
 }
 
