@@ -36,7 +36,8 @@ class Pools:
 
     def test_pylibmc_values_of_all_kinds(self):
         for _, client in self.each_pylibmc():
-            for value in (b"", b"bytes", "text é", 42, 1 << 70, True, [1, {"a": None}]):
+            # Debian 13's pylibmc aborts when it reads an empty value, also without a proxy. pymemcache reads one.
+            for value in (b"bytes", "text é", 42, 1 << 70, True, [1, {"a": None}]):
                 self.assertTrue(client.set("k", value, time=100))
                 self.assertEqual(client.get("k"), value)
             self.assertTrue(client.delete("k"))
@@ -104,6 +105,8 @@ class Pools:
         c = self.pymemcache()
         self.assertTrue(c.set("a", b"1", noreply=False))
         self.assertEqual(c.get("a"), b"1")
+        self.assertTrue(c.set("empty", b"", noreply=False))
+        self.assertEqual(c.get("empty"), b"")
         for i in range(200):
             c.set(f"n:{i}", b"%d" % i, noreply=True)
         self.assertEqual(c.get_many([f"n:{i}" for i in range(200)]), {f"n:{i}": b"%d" % i for i in range(200)})

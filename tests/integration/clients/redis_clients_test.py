@@ -216,7 +216,7 @@ class Pools:
         self.assertEqual(self.python(db=3).dbsize(), 0)
         with self.assertRaises(redis.ResponseError):
             self.python(db=99).ping()
-        with self.assertRaises(redis.ResponseError):
+        with self.assertRaisesRegex(redis.RedisError, "without any password configured"):
             self.python(password="unasked").ping()
         self.assertTrue(self.python(username="default", password="unasked").ping())
 

@@ -297,7 +297,7 @@ class MemcachedCodec(ShardsTest):
         values = {
             f"{prefix}{i}": one
             for prefix in ("s:", "z:", "p:")
-            for i, one in enumerate([b"", "text é", 42, [1, {"a": None}], document(5000), MAGIC])
+            for i, one in enumerate([b"x", "text é", 42, [1, {"a": None}], document(5000), MAGIC])
         }
         for login in {}, {"binary": True}, {"binary": True, "username": "app", "password": "pw"}:
             client = pylibmc.Client([self.proxy.address()], behaviors={"cas": True, "tcp_nodelay": True}, **login)
@@ -312,6 +312,9 @@ class MemcachedCodec(ShardsTest):
 
         client = Client(self.proxy.host_and_port(), timeout=20 * harness.TIME_FACTOR)
         self.addCleanup(client.close)
+        empty = dict.fromkeys(["s:0", "z:0", "p:0"], b"")  # Debian 13's pylibmc aborts when it reads one
+        client.set_many(empty)
+        self.assertEqual(client.get_many(list(empty)), empty)
         client.set_many({"s:1": SECRET, "z:1": document(5000), "z:2": b"7" + b" " * 2000}, expire=500)
         client.append("s:1", b"x", noreply=True)
         self.assertEqual(client.get_many(["s:1", "z:1"]), {"s:1": SECRET, "z:1": document(5000)})

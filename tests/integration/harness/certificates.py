@@ -51,6 +51,14 @@ def _unsigned(subject, issuer, key, days):
     )
 
 
+def _as_authority(unsigned):
+    """Python 3.13 refuses a CA that has no key usage."""
+    others = "digital_signature content_commitment key_encipherment data_encipherment key_agreement"
+    unused = dict.fromkeys([*others.split(), "encipher_only", "decipher_only"], False)
+    usage = x509.KeyUsage(key_cert_sign=True, crl_sign=True, **unused)
+    return unsigned.add_extension(x509.BasicConstraints(True, None), True).add_extension(usage, True)
+
+
 def _write(folder, suffix, content):
     """Returns the path of a new file that only its owner can read."""
     descriptor, path = tempfile.mkstemp(suffix, "", folder)
@@ -69,7 +77,7 @@ class Authority:
         self._subject = _subject(name)
         signer = parent or self
         unsigned = _unsigned(self._subject, signer._subject, self._key, days)
-        pem = signer._sign(unsigned.add_extension(x509.BasicConstraints(True, None), True))
+        pem = signer._sign(_as_authority(unsigned))
         self._intermediates = pem + parent._intermediates if parent else b""
         self.ca = parent.ca if parent else _write(folder, ".ca.pem", pem)
 
@@ -80,7 +88,7 @@ class Authority:
     def signed_by(self, other, days):
         """Returns this CA's name and key with a cross-signature of `other`, as PEM."""
         unsigned = _unsigned(self._subject, other._subject, self._key, days)
-        return other._sign(unsigned.add_extension(x509.BasicConstraints(True, None), True)).decode()
+        return other._sign(_as_authority(unsigned)).decode()
 
     def intermediate(self, name="test intermediate", days=(-1, 3650)):
         return Authority(self.folder, name, days, parent=self)

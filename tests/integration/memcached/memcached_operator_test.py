@@ -130,7 +130,10 @@ class Pools:
         self.assertEqual(client.ask("lru_crawler tocrawl 0"), "OK")
         self.assertEqual(client.ask("lru_crawler crawl 99"), "BADCLASS invalid class id")
         self.assertEqual(client.ask("lru_crawler metadump 99"), "BADCLASS invalid class id")
-        self.assertEqual(client.ask("lru_crawler mgdump all"), "ERROR")
+        self.until_idle()
+        its_own = Client(self, self.servers[0].address).ask("lru_crawler mgdump all")  # 1.6.18 does not know it
+        self.until_idle()
+        self.assertEqual(client.ask("lru_crawler mgdump all"), its_own)
         self.assertEqual(client.ask("lru_crawler foo"), "ERROR")
         self.assertEqual(client.ask("lru_crawler disable"), "OK")
         for direct in [Client(self, server.address) for server in self.servers]:

@@ -192,14 +192,14 @@ class Traffic(TlsTest):
         proxy = self.proxy(self.pool(server, connect_timeout="500ms", request_timeout="1s", busy_timeout="1h"))
         clients = [self.client(proxy) for _ in range(20)]
         wait_until(lambda: all(client.ask("GET", "k") is None for client in clients), "the shared connection")
-        before = proxy.descriptors()
+        before = proxy.metric("process_open_fds")  # only root may list those of a process that has a key
         server.freeze()
         self.addCleanup(server.thaw)
         for client in clients:
             client.send("WATCH", "k")
         for client in clients:
             self.assertIsInstance(client.read(), Error)
-        wait_until(lambda: proxy.descriptors() < before + 10, "the connections to close")
+        wait_until(lambda: proxy.metric("process_open_fds") < before + 10, "the connections to close")
 
     @slow
     def test_a_busy_server_that_shakes_no_hands_is_not_ejected(self):
