@@ -116,7 +116,10 @@ bool Controller::bring_all_back() {
 }
 
 void Controller::say(const std::string& text) {
-  event_log_.push_back(fmt::format("{:%H:%M:%S}  {}", fmt::localtime(std::time(nullptr)), text));
+  const std::time_t now = std::time(nullptr);
+  std::tm local{};
+  ::localtime_r(&now, &local);
+  event_log_.push_back(fmt::format("{:%H:%M:%S}  {}", local, text));
 }
 
 std::vector<std::string> Controller::take_event_log() { return std::exchange(event_log_, {}); }
