@@ -23,12 +23,13 @@ struct PoweredShard : ScriptedShard {
   void boot(cluster::BackendSerial backend, uint64_t sequence, uint64_t keys,
             base::Duration then = 3s) {
     const std::string run_id = backend == kA ? "a2" : "b2";
-    (backend == kA ? a : b) = {.run_id = run_id,
-                               .appends = true,
-                               .keys = keys,
-                               .mark = last_mark,
-                               .sequence = cluster::kFirstSequence + sequence,
-                               .replid = "of " + run_id};
+    ServerState& server = backend == kA ? a : b;
+    server = {.run_id = run_id,
+              .appends = true,
+              .keys = keys,
+              .mark = last_mark,
+              .sequence = cluster::kFirstSequence + sequence,
+              .replid = "of " + run_id};
     misses.erase(backend);
     pass(then);
   }
