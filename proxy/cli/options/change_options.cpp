@@ -142,7 +142,8 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
       ->excludes("--spare", "--shard", "replicas");
   const auto named = [&](const char* verb, const char* what, bool dangerous, bool forcible) {
     auto* command = add_change(backend, verb, what, dangerous, change, result);
-    command->add_option("name", change.request.name, "the backend's name or address")->required();
+    command->add_option("backend", change.request.name, "the backend's name or address")
+        ->required();
     command->add_option("-p,--pool", change.request.pool,
                         "the pool; needed if the name is ambiguous");
     if (forcible)

@@ -33,7 +33,7 @@ void add_ring_commands(CLI::App& app, int& result) {
     return command;
   };
   add("where", "show the hash and the backend of a key", run_ring_where)
-      ->add_option("key", options->keys, "one or more keys")
+      ->add_option("keys", options->keys, "one or more keys")
       ->required();
   add("show", "list the backends on the ring and their shares of the keys", run_ring_show);
   add("diff", "show the share of keys that a new configuration would move", run_ring_diff)

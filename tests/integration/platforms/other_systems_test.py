@@ -4,8 +4,9 @@ import os
 import re
 import shutil
 import subprocess
+from pathlib import Path
 
-from harness import SOURCE, Test, main, run
+from harness import QUORATE, SOURCE, Test, main, run
 
 
 class OtherSystems(Test):
@@ -48,6 +49,17 @@ class OtherSystems(Test):
             for text in ("fmt::join", "<fmt/ranges.h>")
         )
         self.assertEqual(callers - includers, set())
+
+    def test_no_command_has_an_argument_and_an_option_of_one_name(self):
+        """With CLI11 2.4, the program would abort at its start."""
+        self.assertEqual(run(QUORATE, "manual", self.folder).returncode, 0)
+        twice = []
+        for page in Path(self.folder).iterdir():
+            for command in re.split(r"(?m)^\.SS ", re.sub(r"\\f[BR]|\\&|\\(?=-)", "", page.read_text())):
+                for name in re.findall(r"(?m)^\.TP\n\\fI(\w+)", command):
+                    if re.search(rf"(?m)^\.TP\n(-\w, )?--{name.lower()}\s", command):
+                        twice.append(f"{page.name}: {command.splitlines()[0]}: {name}")
+        self.assertEqual(twice, [])
 
 
 if __name__ == "__main__":
