@@ -48,6 +48,14 @@ class Upgrade(LabTest):
             self.assertEqual((shards(), self.copies()), (before, [2, 2]))
         self.check_end()
 
+    def test_a_quorum_pool_keeps_its_keys(self):
+        self.install_last_release("consistency=quorum")
+        self.start_writer()
+        self.must_helm("upgrade", "quorate", CHART, "--reuse-values", "--set", f"image.tag={self.version()}")
+        self.await_pods()
+        self.check_keys(stopped_proxies=3)
+        self.wait(lambda: self.status()["cluster"]["cluster_version"] > 3, "the cluster version to rise")
+
     def test_old_agents_drain_their_servers_also_when_all_proxies_are_new(self):
         self.check_upgrade("shards=1")
 

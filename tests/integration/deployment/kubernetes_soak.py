@@ -145,6 +145,7 @@ class Nodes(LabTest):
 
     def test_each_node_is_drained_without_an_error_and_then_all_pods_are_deleted(self):
         sidecars = self.start_sidecars()
+        self.quorum.start_sidecars()
         for node in self.lab.nodes:
             # The pods of the application stay, because a writer runs in one of them.
             selector = "--pod-selector=app.kubernetes.io/name=quorate"

@@ -61,6 +61,18 @@ class Manifests(ChartTest):
             self.assertEqual("lua-time-limit 2500" in str(self.render(values)), is_lowered, values)
 
     @slow
+    def test_the_proxies_of_a_quorum_pool_advertise_their_ip_and_tls_clients_still_get_a_name(self):
+        ip, name = "${env:POD_IP}:7400", "${env:POD}.shop-quorate-peers.test.svc.cluster.local:6379"
+        for values, expected in {
+            "consistency=all": [],
+            "consistency=quorum": [ip],
+            "consistency=quorum,tls.enabled=true,service.sentinel=true": [ip, name],
+        }.items():
+            files = [one.get("data", {}) for one in self.render(values)]
+            text = "".join(text for data in files for text in data.values())
+            self.assertEqual(re.findall('advertise = "(.*)"', text), expected, values)
+
+    @slow
     def test_only_proxies_and_jobs_have_the_secret_and_only_agents_that_drain_have_a_token(self):
         def secrets_in(part):
             """Yields the keys of Secrets that a part of a manifest names, or the name of a whole Secret."""
@@ -136,7 +148,12 @@ class Manifests(ChartTest):
             self.assertEqual(api.create(one, "dryRun=All"), "")
             for text in (text for name, text in one.get("data", {}).items() if name.endswith(".toml")):
                 text = re.sub(r"/run/secrets/\w+/([\w.-]+)", lambda found: files[found[1]], text)
-                self.must(QUORATE, "check", self.write("quorate.toml", text), env={"POD": "shop-quorate-0"})
+                self.must(
+                    QUORATE,
+                    "check",
+                    self.write("quorate.toml", text),
+                    env={"POD": "shop-quorate-0", "POD_IP": "10.0.0.1"},
+                )
         for one in manifests(read(FOLDER, "cluster.yaml")) + manifests(read(FOLDER, "sidecar.yaml")):
             self.assertNotIn('"quorate', api.create(one, "dryRun=All"))
         with self.assertRaisesRegex(AssertionError, "unknown field"):

@@ -49,6 +49,10 @@ data_dir = "/var/lib/quorate/member"
 {{- if and (not $isOld) (include "quorate.hasOldAgents" .) }}
 max_cluster_version = 3
 {{- end }}
+{{- /* A new pod takes its slots back at once, and the others forward writes to it. DNS may still give its former IP. */}}
+{{- if and (not $isOld) (include "quorate.isQuorum" .) }}
+advertise = "${env:POD_IP}:7400"
+{{- end }}
 bootstrap = [
 {{- range $index, $address := $voters }}
   "{{ $name }}-{{ $index }}={{ $address }}",
@@ -130,6 +134,10 @@ pools = ["main"]
 {{- if and .Values.service.sentinel (eq $role "proxy") }}
 {{- if not $isRedis }}{{ fail "service.sentinel needs protocol=redis" }}{{ end }}
 {{- $_ = set $pool "sentinel_listen" (.Values.tls.enabled | ternary (list (dict "address" "0.0.0.0:26379" "tls" "release")) "0.0.0.0:26379") }}
+{{- end }}
+{{- /* The certificate has the pod's name, and not its address. */}}
+{{- if and (eq $role "proxy") (not $isOld) (include "quorate.isQuorum" .) .Values.tls.enabled (or .Values.service.sentinel .Values.pool.emulate_cluster) }}
+{{- $_ = set $pool "advertise" (printf "${env:POD}.%s-peers.%s:%s" (include "quorate.name" .) (include "quorate.domain" .) (include "quorate.port" .)) }}
 {{- end }}
 {{- $login := dict }}
 {{- if or $existing.passwordSecret (and $isRedis (not $existing.backends)) }}

@@ -104,6 +104,8 @@ spec:
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
           ports:
             - {name: client, containerPort: {{ include "quorate.port" . }}}
             - {name: peer, containerPort: 7400}
