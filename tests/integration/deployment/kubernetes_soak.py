@@ -133,6 +133,15 @@ class Nodes(LabTest):
         self.quorum.check_keys(**options)
         self.cache.check_keys(**options, misses_from=0)  # a server of memcached that restarts is empty
 
+    def recover_quorum_pool(self):
+        """The chart's servers do not sync each write, so the operator decides after the loss of all of them."""
+
+        def states():
+            return [one["state"] for pool in self.quorum.status()["pools"] for one in pool["backends"]]
+
+        self.quorum.wait(lambda: states() == ["joining"] * 3, "the servers to return")
+        self.quorum.output_of(self.quorum.quorate("pool", "recover", "--yes"))
+
     def pods_on(self, *nodes):
         return [pod for pod in self.lab.pods.copy().values() if pod["spec"].get("nodeName") in nodes]
 
@@ -157,8 +166,8 @@ class Nodes(LabTest):
 
         for one in self.releases:
             one.must_kubectl("delete", "pods", "--selector=app.kubernetes.io/name=quorate", "--wait=false")
+        self.recover_quorum_pool()
         self.check_releases(allows_errors=True)
-        self.quorum.await_all_well()
 
     def test_the_keys_survive_a_power_failure_of_one_node_and_then_of_all(self):
         self.cut_power(self.named("pods")[self.primary()]["spec"]["nodeName"])
@@ -169,6 +178,7 @@ class Nodes(LabTest):
 
         self.cut_power(*self.lab.nodes)
         self.restore_nodes()
+        self.recover_quorum_pool()
         self.check_releases(allows_errors=True)
         self.assertEqual(self.copies(), [2])
 
