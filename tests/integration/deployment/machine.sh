@@ -66,11 +66,22 @@ show_sysctls() {
   done
 }
 
+# The daemons share one cgroup, as under systemd. Else each of their threads would weigh as much as many pods.
+enter_system_cgroup() {
+  local folder
+  for folder in /sys/fs/cgroup/*; do
+    [[ $folder != */cpuset ]] || continue
+    mkdir "$folder/system"
+    echo $$ > "$folder/system/cgroup.procs"
+  done
+}
+
 inside() {
   local pid line
   read -r pid _ < /proc/self/stat  # /proc is still the host's
   seal
   show_sysctls
+  enter_system_cgroup
   mount --make-rshared /  # with the containers; unshare has cut the tie to the host's mounts
   rm -f /etc/resolv.conf
   echo 'nameserver 127.0.0.1' > /etc/resolv.conf
