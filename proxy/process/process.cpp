@@ -14,6 +14,7 @@
 #include "proxy/common/atomic_file.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/json_fields.h"
+#include "proxy/config/checks/cross_checks.h"
 #include "proxy/config/checks/own_member.h"
 #include "proxy/config/units.h"
 #include "proxy/control/deletes/io/kept_deletes_log.h"
@@ -428,6 +429,9 @@ bool Process::load_configuration() {
     exit_code_ = may_pass ? kExitFailed : kExitConfiguration;
     return false;
   }
+  // Probes and Prometheus need an open admin address, so only `check` and a reload warn of it.
+  std::erase_if(loaded.value().warnings,
+                [](const config::Diagnostic& one) { return one.message == config::kAdminIsOpen; });
   common::print_error_output(config::render(loaded.value().warnings, colour));
   settings_ = std::move(loaded).value().settings;
   reloader_.set_sources(std::move(sources));

@@ -222,9 +222,7 @@ void check_admin(const Settings& settings, const Locations& locations, Findings&
   const auto& listen = settings.admin.listen;
   if (!listen || !locations.is_valid("admin.listen") || is_loopback(*listen)) return;
   if (requires_certificate(settings, settings.admin.tls)) return;
-  findings.warning(
-      locations.of("admin.listen", "admin"),
-      "the admin address has no password: anyone who can connect to it sees the pools");
+  findings.warning(locations.of("admin.listen", "admin"), kAdminIsOpen);
 }
 
 /// A name or a token that two operators share would have two roles.

@@ -6,7 +6,9 @@
 namespace quorate::member {
 
 MemberAddresses::MemberAddresses(const config::ClusterSettings& settings) {
-  for (const config::BootstrapMember& one : settings.bootstrap) in_file_.insert(one.address.text());
+  for (const config::BootstrapMember& one : settings.bootstrap) {
+    if (one.name != settings.member) in_file_.insert(one.address.text());
+  }
   for (const config::Address& one : settings.join) in_file_.insert(one.text());
   in_file_.erase(settings.own_address()->text());
 }

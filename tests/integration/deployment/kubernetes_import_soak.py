@@ -21,10 +21,18 @@ class Import(LabTest):
         container = {"name": "redis", "image": "redis:7.4.7", "command": command}
         self.put_secret("redis", {"redis-password": PASSWORD})
         self.api.create(
-            {"kind": "Pod", "metadata": {"name": "redis-master-0", "labels": labels}, "spec": {"containers": [container]}}
+            {
+                "kind": "Pod",
+                "metadata": {"name": "redis-master-0", "labels": labels},
+                "spec": {"containers": [container]},
+            }
         )
         self.api.create(
-            {"kind": "Service", "metadata": {"name": "redis-master"}, "spec": {"selector": labels, "ports": [{"port": 6379}]}}
+            {
+                "kind": "Service",
+                "metadata": {"name": "redis-master"},
+                "spec": {"selector": labels, "ports": [{"port": 6379}]},
+            }
         )
 
     def connect(self, service):

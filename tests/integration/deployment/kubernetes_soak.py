@@ -37,7 +37,6 @@ class FirstStart(LabTest):
         with Resp(f"{self.address('quorate-0')}:6379") as client:
             self.assertIn(b"NOAUTH", client.ask("GET", "0"))
         logs = "".join(self.log(container=name) for name in ("quorate", "agent", "apply"))
-        logs = logs.replace("warning: the admin address has no password", "")  # true: only a NetworkPolicy guards it
         self.assertEqual("\n".join(re.findall(r".*(?:level=warn|level=error|warning:|error:).*", logs)), "")
 
     def test_another_pod_reaches_only_the_port_of_the_clients_and_a_node_port_needs_a_rule(self):
