@@ -558,6 +558,7 @@ void Voter::answer_question(uint64_t link, const std::string& text,
   }
   if (const auto* reload = std::get_if<MemberReload>(&question.value());
       reload && upcalls_.reload) {
+    if (reload->file_hash == 0) return answer(encode_error("the reload names no file"));
     return upcalls_.reload(*reload, [answer, open = std::weak_ptr(until_close_)](std::string json) {
       if (!open.expired()) answer(std::move(json));
     });

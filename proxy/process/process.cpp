@@ -557,7 +557,7 @@ std::optional<std::string> Process::check_new_pools() {
     if (served.contains(pool)) continue;
     late_checker_.watch(pool, verdict.unchecked);
     if (verdict.text.empty()) continue;
-    if (verdict.refuses && !options_.allows_hidden_keys) {
+    if (verdict.refuses && (!options_.allows_hidden_keys || verdict.is_of_roles)) {
       refused[pool] = verdict.text;
     } else {
       common::log_warn("pool hides keys", {{"pool", pool}, {"why", verdict.text}});

@@ -117,7 +117,7 @@ FirstStarts decide_first_starts(const ReloadFiles& files, const config::Settings
   FirstStarts result;
   for (const auto& [pool, verdict] : files.first_starts) {
     if (verdict.text.empty()) continue;
-    if (!verdict.refuses || allows_hidden_keys) {
+    if (!verdict.refuses || (allows_hidden_keys && !verdict.is_of_roles)) {
       result.warnings += "warning: pool " + pool + ": " + verdict.text + "\n";
       continue;
     }
@@ -228,7 +228,8 @@ void Reloader::read() {
 void Reloader::answer_request(const ReloadFiles& files, const Request& request) {
   const admin::ReloadRequest& flags = request.flags;
   const uint64_t file_hash = hash_of_file(files.sources.text);
-  if (flags.file_hash != 0 && flags.file_hash != file_hash) {
+  const bool has_own_name = files.loaded.ok() && !files.loaded.value().is_shared;
+  if (flags.file_hash != 0 && (flags.file_hash != file_hash || has_own_name)) {
     return request.answer(
         {.diagnostics = "its " + config_file_ + " differs; copy the file to each host first"});
   }

@@ -276,6 +276,7 @@ class Init(ShardsTest):
 
         self.assertIn("List the primary first", status_with(replica, primary))
         self.assertEqual(info(replica)["role"], "slave")
+        self.run_flags = ["--allow-hidden-keys"]  # it does not allow this
         with Resp(primary.address) as sentinel:
             sentinel.ask("SUBSCRIBE", "__sentinel__:hello")
             self.assertIn("a Sentinel still manages", status_with(primary, replica))

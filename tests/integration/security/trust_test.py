@@ -88,6 +88,14 @@ class Observers(QuorumTest):
         self.ok(voter.cli("backend", "add", new, "--yes"))
         wait_until(lambda: observer.state(new), "the observer to get the change")
 
+    def test_a_peer_reloads_no_file_whose_text_it_does_not_know(self):
+        voter = self.voter()
+        with Peer(voter.peer, SECRET) as peer:
+            for file_hash, refusal in (0, b"names no file"), (1, b"differs"):
+                flags = b'"is_dry_run":false,"allows_hidden_keys":true,"force":true'
+                peer.send(REQUEST, b'{"op":"reload","file_hash":%d,%s}' % (file_hash, flags))
+                self.assertIn(refusal, peer.receive(RESPONSE))
+
     def test_a_hostile_holder_gets_one_plain_session_and_nothing_else(self):
         voter = self.voter()
         self.assertRaises(PermissionError, Peer, voter.peer, OBSERVER_SECRET)

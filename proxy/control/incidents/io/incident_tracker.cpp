@@ -104,7 +104,8 @@ void IncidentTracker::set_membership(member::Membership& membership) {
   config_file_ = std::filesystem::absolute(from_.config_file, error).string();
   if (error) config_file_ = from_.config_file;
   has_caught_up_ = !from_.settings.cluster.grouped();
-  // A member that has run before has its saved map by now.
+  // A member that has run before has its saved map by now. Without a data_dir, each start is a
+  // first one.
   if (!has_caught_up_ && !from_.topology.map().cluster) debouncer_.begin_first_start();
   common::set_first_start(debouncer_.is_first_start());
 }
