@@ -1,6 +1,7 @@
 #include "proxy/cli/init/shared_file.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <filesystem>

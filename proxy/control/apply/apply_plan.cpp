@@ -1,6 +1,7 @@
 #include "proxy/control/apply/apply_plan.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <iterator>

@@ -64,7 +64,7 @@ class DebugZip(ClusterTest):
         )
         proxy = member.proxy
         client = redis.Redis(*proxy.host_and_port(), username="hush-user", password="hush-acl", client_name="hush-name")
-        client.set("hush-key", "hush-value" * 1000)
+        client.set("hush-key", "hush-value" * 2000)
         with self.assertRaises(redis.ResponseError):
             client.execute_command("hush-command", "hush-argument")
         holder = client.connection_pool.get_connection("SET")
@@ -74,7 +74,7 @@ class DebugZip(ClusterTest):
         self.assertEqual(
             [set(one) & {"address", "name", "user"} for one in proxy.status()["memory"]["largest_clients"][:1]], [set()]
         )
-        wait_until(lambda: "hush-key" in proxy.get("/api/v1/top", proxy.token())[1], "the key among the hot keys")
+        wait_until(lambda: "hush-key" in proxy.get("/api/v1/top", proxy.token())[1], "the key among the large keys")
         old = connect(proxy.address("old"))
         self.addCleanup(old.close)
         old.sendall(b"HELLO 3\r\nGET k\r\n")  # the server does not know HELLO, and repeats the password
