@@ -250,8 +250,7 @@ class InitCall {
     const char* variable = std::getenv("QUORATE_ADMIN");
     const AdminAnswer answer = admin_get(variable != nullptr ? variable : kDefaultAdmin,
                                          "/api/v1/status", std::chrono::seconds(3));
-    const std::string path =
-        answer.is_usable() ? reply_in<admin::StatusReply>(answer).config_file : "";
+    std::string path = answer.is_usable() ? reply_in<admin::StatusReply>(answer).config_file : "";
     if (must_grow && path.empty())
       throw backup::Error("no proxy answers here: name its file with --from", kExitUnreachable);
     if (must_grow || path.empty()) return path;

@@ -17,7 +17,7 @@ namespace quorate::control {
 namespace {
 
 constexpr size_t kMaxAdvisedKeys = 3;
-constexpr uint64_t kBytesOfLargeKey = 10 * 1024;
+constexpr uint64_t kBytesOfLargeKey = uint64_t{10} * 1024;
 
 /// A key is hot if it has a notable share of a pool that is in real use, or a high rate by itself.
 bool is_hot(double rate, double share) { return rate >= 1000 || (rate >= 10 && share >= 0.01); }
