@@ -494,7 +494,7 @@ class Rotation(LoginsTest):
                 wait_until(lambda: load.count > goal or load.failure, "more commands")
         servers[0].kill()
         wait_until(lambda: self.primary_of(member, servers) is servers[1], "the failover")
-        self.assertEqual(increment(cache), 0)
+        self.assertIn(increment(cache), (0, load.count))  # the replica may have got a copy of the last write
 
     @slow
     def test_the_auth_file_of_memcached_changes_under_load(self):
