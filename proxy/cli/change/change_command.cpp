@@ -399,7 +399,10 @@ int await_adoption_plan(const ChangeOptions& options, std::ostream& err) {
     const bool is_planned =
         ask(options, as_dry_run(options.request), plan, ignored, ignored) == kExitOk;
     const std::string json = common::write_json(plan);
-    if (std::exchange(last, json) != json) since = waited;
+    // After a change of the leader, the new cluster takes its pools only some seconds later.
+    const auto map = fetch_map(options.admin, ignored);
+    const bool has_pools = map.ok() && !map.value().pools.empty();
+    if (std::exchange(last, json) != json || !has_pools) since = waited;
     const bool is_founded = plan.then.text.empty();
     if (waited < 30s && (!is_founded || waited - since < (is_planned ? 1s : 5s)))
       return {.progress = "waiting for the new cluster"};
