@@ -201,8 +201,8 @@ void write_power_failure_costs(const admin::StatusReply& status, std::ostream& o
 
 /// Prints the slot counts of the quorum pools, if there are any.
 void write_replication(const admin::StatusReply& status, std::ostream& out) {
-  Table table({"POOL", "REPLICAS", "SLOTS-STABLE", "MOVING", "QUEUED", "BLOCKED", "QUORUM-LOST",
-               "UNAVAILABLE", "OWNED-BY-THIS-PROXY", "NO-OWNER"});
+  Table table({"POOL", "REPLICAS", "SLOTS-OK", "MOVING", "QUEUED", "BLOCKED", "QUORUM-LOST",
+               "UNAVAILABLE", "OWNED-HERE", "NO-OWNER"});
   for (const admin::PoolReply& pool : status.pools) {
     if (!pool.replication) continue;
     const admin::ReplicationReply& replication = *pool.replication;
