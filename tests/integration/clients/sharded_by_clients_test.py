@@ -89,7 +89,7 @@ class ShardedByClients(ClusterTest):
         first.end()
         first.write_config()
         first.start()
-        wait_until(lambda: re.search("pool new: .* cluster version 2", first.proxy.log()), "the refusal")
+        wait_until(lambda: re.search("pool new: .* cluster version 2", first.cli("status").stderr), "the refusal")
         self.assertFalse(first.epoch("new"))
         late.start()
         wait_until(lambda: first.cli("member", "raise-version", "--yes").returncode == 0, "the raise")
