@@ -10,6 +10,7 @@
 #include <set>
 #include <sstream>
 #include <thread>
+#include <vector>
 
 #include "proxy/cli/advise/advise_command.h"
 #include "proxy/cli/apply/comparison.h"
@@ -135,15 +136,32 @@ int begin_encryption(const std::string& admin, const config::PoolSettings& file,
   }
 }
 
+/// A member has the name of its pod, which begins the pod's DNS name. It may advertise its IP.
+bool is_listed(const cluster::Member& member, const config::ClusterSettings& wanted) {
+  return std::ranges::any_of(wanted.join, [&](const config::Address& one) {
+    return one.host.starts_with(member.name + ".") || one.text() == member.address;
+  });
+}
+
 int remove_unlisted_voters(const FileAndCluster& sides, const config::ClusterSettings& wanted,
                            std::ostream& err) {
+  std::vector<std::string> leaving;
+  size_t staying = 0;
   for (const auto& [id, member] : sides.map.members) {
-    if (member.role == cluster::MemberRole::kObserver ||
-        std::ranges::count(wanted.join, member.address, &config::Address::text) != 0) {
-      continue;
+    if (member.role == cluster::MemberRole::kObserver) continue;
+    if (is_listed(member, wanted)) {
+      ++staying;
+    } else {
+      leaving.push_back(member.name);
     }
+  }
+  if (staying == 0) {
+    err << "quorate: cluster.join names none of the voters, so none was removed\n";
+    return kExitFailed;
+  }
+  for (const std::string& name : leaving) {
     const ChangeOptions options{.admin = sides.admin,
-                                .request = {.action = "member remove", .name = member.name}};
+                                .request = {.action = "member remove", .name = name}};
     std::istringstream no_input;
     if (const int code = run_change(options, no_input, err, err)) return code;
   }

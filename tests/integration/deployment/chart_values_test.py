@@ -3,7 +3,7 @@
 from deployment.charts import CHART, manifests
 from deployment.control_plane import NAMESPACE, ControlPlane
 from deployment.packages import PackageTest
-from harness import QUORATE, kubernetes_program, main, run, slow
+from harness import HOST, QUORATE, kubernetes_program, main, run, slow
 from harness.shards import ShardsTest
 
 EXTRAS = (
@@ -40,6 +40,8 @@ class Rendered(ValuesTest):
             self.assertEqual(len(self.render(values, "StatefulSet")), 1 + shard_count)
             jobs = self.render(values, "Job")
             self.assertEqual(["--keep-shards" in str(job) for job in jobs], [are_kept] * 2)
+            # Of two objects with one name, Argo CD keeps only the last.
+            self.assertEqual(len({job["metadata"]["name"] for job in jobs}), 2)
 
     @slow
     def test_values_that_cannot_work_are_refused(self):
@@ -130,6 +132,19 @@ class Jobs(ShardsTest):
         self.assertEqual(len(self.shards(member)), 2)
         self.ok(run(QUORATE, "kubernetes", "apply", job.config, "--before", env=self.env))
         self.assertEqual(len(self.shards(member)), 1)
+
+    @slow
+    def test_a_job_knows_the_voters_by_their_pods_names_when_they_advertise_their_ip(self):
+        self.preload("fake_dns", FAKE_DNS_FILE=self.write("hosts", HOST))
+        pool = {"backends": [self.redis().address]}
+        members = self.found("abcde", pool)
+        ports = [member.peer.split(":")[1] for member in members]
+        for pods, code, voters in ("abcde", 0, "abcde"), ("xyz", 1, "abcde"), ("abc", 0, "abc"):
+            join = [f"{pod}.peers.invalid:{port}" for pod, port in zip(pods, ports)]
+            job = self.member("job", pool, role="observer", session=False, join=join)
+            done = run(QUORATE, "kubernetes", "apply", job.config, "--before", env=self.env)
+            self.assertEqual(done.returncode, code, done.stderr)
+            self.wait_for_voters(members, list(voters))
 
 
 if __name__ == "__main__":

@@ -139,7 +139,7 @@ spec:
             {{- end }}
 {{- end }}
 
-{{- if and $backup.enabled .Values.metrics.prometheusRule.enabled }}
+{{- if and $backup.enabled (or .Values.metrics.prometheusRule.enabled .Values.metrics.serviceMonitor.enabled) }}
 ---
 # The alert QuorateBackupOld reads this limit.
 apiVersion: monitoring.coreos.com/v1

@@ -1,6 +1,8 @@
 {{- $after := "post-install,post-upgrade,post-rollback" }}
 {{- $before := "pre-upgrade,pre-rollback" }}
-{{- $hooks := .Values.upgrade.preUpgradeHook | ternary (list $before $after) (list $after) -}}
+{{- $hooks := .Values.upgrade.preUpgradeHook | ternary (list $before $after) (list $after) }}
+{{- /* Only `helm template` gets no list. */}}
+{{- $seesCluster := lookup "v1" "Secret" .Release.Namespace "" -}}
 apiVersion: v1
 kind: ConfigMap
 {{ include "quorate.metadata" (list . "-apply" "apply") }}
@@ -13,10 +15,11 @@ data:
     {{- include "quorate.config" (list . "job") | nindent 4 }}
 {{- range $hooks }}
 ---
-# Both Jobs have one name. So Helm first deletes a Job that still applies the values of an earlier upgrade.
+# Under Helm, both Jobs have one name. So it first deletes a Job that still applies the values of an earlier upgrade.
+# Argo CD would keep only the last of them.
 apiVersion: batch/v1
 kind: Job
-{{ include "quorate.metadata" (list $ "-apply" "apply") }}
+{{ include "quorate.metadata" (list $ (and (eq . $before) (empty $seesCluster) | ternary "-check" "-apply") "apply") }}
   annotations:
     helm.sh/hook: {{ . }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
