@@ -40,8 +40,9 @@ std::string backups_text(std::vector<std::string> files, const std::string& stor
   return store + (lines.empty() ? " has no backup" : " has these backups:" + lines);
 }
 
+/// `why` is the reason to keep all backups at the time when `verified` began.
 void delete_old_backups(const Options& options, const std::string& pool, const BackupName& verified,
-                        BackupStore& store, std::ostream& out) {
+                        std::optional<std::string> why, BackupStore& store, std::ostream& out) {
   constexpr int64_t kDayMs = int64_t{24} * 3600 * 1000;
   std::vector<std::string> files = store.list();
   if (std::ranges::count(files, verified.text()) == 0)
@@ -51,7 +52,8 @@ void delete_old_backups(const Options& options, const std::string& pool, const B
   for (const std::string& file : plan.larger)
     out << "warning: kept " << file << ", which has more than twice the keys of the new backup\n";
   for (const std::string& file : plan.expired) {
-    if (const auto why = reason_to_keep_all(statuses_of(options.admins), verified.series, pool)) {
+    if (!why) why = reason_to_keep_all(statuses_of(options.admins), verified.series, pool);
+    if (why) {
       out << "warning: kept the old backups: " << *why << "\n";
       break;
     }
@@ -72,6 +74,9 @@ int run_backup_job(const Options& given, std::ostream& out, std::ostream& err) {
     const PoolAccess pool = find_pool(options);
     BackupStore store(run);
     BackupName name{pool.series, backup_time(unix_ms())};
+    // A loss may be acknowledged before this backup, which lacks its keys, has ended.
+    const auto earlier_reason =
+        reason_to_keep_all(statuses_of(options.admins), pool.series, pool.name);
     options.file = store.local_path(name.stem());
     const std::string report = save_pool(run, [&](uint64_t keys) {
       name.keys = keys;
@@ -84,7 +89,7 @@ int run_backup_job(const Options& given, std::ostream& out, std::ostream& err) {
           << std::flush;
     }
     run.aftermath = "the new backup is verified, but the old ones were not all deleted";
-    delete_old_backups(options, pool.name, name, store, out);
+    delete_old_backups(options, pool.name, name, earlier_reason, store, out);
     return kExitOk;
   });
 }

@@ -121,6 +121,25 @@ class S3(JobsTest):
         self.with_rclone("")
         self.assertIn("restored 100 keys", self.ok(self.job("restore", good[0])))
 
+    @slow
+    def test_a_backup_that_began_during_a_loss_displaces_none(self):
+        bucket = ObjectStore(self)
+        self.store = bucket.path
+        self.env.update(RCLONE_CONFIG=bucket.config, SSL_CERT_FILE=bucket.ca)
+        self.found_pool()
+        (member,) = self.members
+        self.with_rclone("")
+        good = self.backup()
+        restart_empty(self.server)
+        self.failover(member, "estimated")
+        self.fill(member, 60)
+        (incident,) = (one for one in member.proxy.status()["incidents"]["active"] if one["id"] == "loss:p")
+        acknowledge = f"{QUORATE} pool acknowledge {incident['command'].split()[3]} --yes --admin {member.admin}"
+        self.with_rclone(f'case "$1 $4" in "copyto s3:"*) {acknowledge} >&2;; esac')
+        self.assertIn("kept the old backups", self.ok(self.job("backup", "--keep=1")))
+        self.assertNotIn("unacknowledged", pool_of(member)["failovers"])
+        self.assertIn(good, bucket.files())
+
 
 if __name__ == "__main__":
     harness.main()
