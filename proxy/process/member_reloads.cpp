@@ -1,9 +1,9 @@
 #include "proxy/process/member_reloads.h"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "consensus/ring/hash.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/member/join/joining.h"
@@ -11,63 +11,60 @@
 
 namespace quorate::process {
 
-namespace {
-
-struct MemberReloads {
-  admin::ReloadReply reply;
-  std::function<void(admin::ReloadReply)> done;
-  size_t awaited = 1;
-
-  void add(const std::string& name, const std::string& text, const std::string& problem) {
-    const auto answer = common::read_json<admin::ReloadReply>(text);
-    if (!problem.empty() || !answer) {
-      const std::string why = problem.empty() ? "it has not joined, or is of 0.3.0" : problem;
-      reply.silent_members.push_back("proxy " + name + " is left out (" + why +
-                                     "): give it the file before it serves again");
-    } else if (!answer.value().ok) {
-      std::string why = answer.value().diagnostics;
-      while (why.ends_with('\n')) why.pop_back();
-      reply.refusing_members.push_back("proxy " + name + ": " + why);
-    } else {
-      reply.other_members.push_back(name);
-      for (const std::string& line : answer.value().changes) {
-        if (std::ranges::count(reply.changes, line) == 0) reply.changes.push_back(line);
-      }
-    }
-    end_one();
-  }
-
-  void end_one() {
-    if (--awaited != 0) return;
-    // The id of a plan must not depend on the order of the answers.
-    for (auto* lines : {&reply.changes, &reply.silent_members, &reply.refusing_members})
-      std::ranges::sort(*lines);
-    done(std::move(reply));
-  }
-};
-
-}  // namespace
-
 uint64_t hash_of_file(std::string_view text) {
   return ring::hash_of(ring::HashKind::kXxh3, text) | 1;
 }
 
-void reload_members(member::Membership& membership, const config::ClusterSettings& cluster,
-                    const member::MemberReload& request, admin::ReloadReply own,
-                    std::function<void(admin::ReloadReply)> done) {
-  const auto all = std::make_shared<MemberReloads>(MemberReloads{std::move(own), std::move(done)});
+void MemberReloads::ask(member::Membership& membership, const config::ClusterSettings& cluster,
+                        const member::MemberReload& request) {
   const auto map = membership.map();
   member::PeerPort* port = membership.peer_port();
   for (const config::BootstrapMember& one : cluster.bootstrap) {
-    const cluster::Member* known = map->find_member(one.name);
-    if (port == nullptr || known == nullptr || one.name == cluster.member) continue;
-    ++all->awaited;
-    port->ask(known->address, member::encode(member::Question(request)),
-              [all, name = one.name](const std::string& text, const std::string& problem) {
-                all->add(name, text, problem);
+    if (port != nullptr && map->find_member(one.name) != nullptr && one.name != cluster.member)
+      awaited_.insert(one.name);
+  }
+  if (awaited_.empty()) return end();
+  for (const std::string& name : std::set(awaited_)) {
+    port->ask(map->find_member(name)->address, member::encode(member::Question(request)),
+              [self = shared_from_this(), name](const std::string& text, const std::string& why) {
+                self->on_answer(name, text, why);
               });
   }
-  all->end_one();
+}
+
+void MemberReloads::on_time(base::Instant now) {
+  if (now < deadline_) return;
+  for (const std::string& name : std::set(awaited_)) on_answer(name, "", "it has not answered");
+}
+
+void MemberReloads::on_answer(const std::string& name, const std::string& text,
+                              const std::string& problem) {
+  if (awaited_.erase(name) == 0) return;
+  const auto answer = common::read_json<admin::ReloadReply>(text);
+  if (!problem.empty() || !answer) {
+    const std::string why = problem.empty() ? "it has not joined, or is of 0.3.0" : problem;
+    reply_.silent_members.push_back("proxy " + name + " is left out (" + why +
+                                    "): give it the file before it serves again");
+  } else if (std::string why = answer.value().diagnostics;
+             !answer.value().ok || base::tells_of(why, base::ErrorKind::kDoesNotStart)) {
+    while (why.ends_with('\n')) why.pop_back();
+    reply_.refusing_members.push_back("proxy " + name + ": " + why);
+  } else {
+    reply_.other_members.push_back(name);
+    for (std::string line : answer.value().changes) {
+      if (base::tells_of(line, base::ErrorKind::kNeedsNewProcess))
+        line = "proxy " + name + ": " + line;
+      if (std::ranges::count(reply_.changes, line) == 0) reply_.changes.push_back(line);
+    }
+  }
+  if (awaited_.empty()) end();
+}
+
+void MemberReloads::end() {
+  // The id of a plan must not depend on the order of the answers.
+  for (auto* lines : {&reply_.changes, &reply_.silent_members, &reply_.refusing_members})
+    std::ranges::sort(*lines);
+  done_(std::move(reply_));
 }
 
 }  // namespace quorate::process

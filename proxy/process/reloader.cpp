@@ -21,13 +21,13 @@
 #include "proxy/control/apply/reload_lines.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
 #include "proxy/control/plan/seed.h"
-#include "proxy/process/member_reloads.h"
 
 namespace quorate::process {
 
 namespace {
 
 constexpr base::Duration kLongestReloadRead = std::chrono::seconds(3);
+constexpr base::Duration kLongestMemberReload = std::chrono::seconds(15);
 
 /// Returns an error text, or nullopt. The log creates its file and the folders above it, so
 /// this function creates the first entry that is missing, and removes it again.
@@ -189,6 +189,8 @@ void Reloader::on_signal() {
 }
 
 void Reloader::on_tick(const control::Tick& tick) {
+  for (const auto& one : std::vector(member_reloads_)) one->on_time(tick.now);
+  std::erase_if(member_reloads_, std::mem_fn(&MemberReloads::has_ended));
   if (waiting_.empty() || tick.now - read_began_ < kLongestReloadRead) return;
   admin::ReloadReply refusal;
   refusal.diagnostics = "error: an earlier reload still waits for " + config_file_ +
@@ -244,7 +246,10 @@ void Reloader::answer_request(const ReloadFiles& files, const Request& request) 
     answer = [this, answer, cluster = files.loaded.value().settings.cluster,
               asked = member::MemberReload{file_hash, flags.is_dry_run, flags.allows_hidden_keys,
                                            flags.force}](admin::ReloadReply own) {
-      reload_members(membership_.get(), cluster, asked, std::move(own), answer);
+      const auto others = std::make_shared<MemberReloads>(
+          std::move(own), common::monotonic_now() + kLongestMemberReload, answer);
+      member_reloads_.push_back(others);
+      others->ask(membership_.get(), cluster, asked);
     };
   }
   if (!outcome.ok || flags.is_dry_run) return answer(std::move(outcome));

@@ -22,6 +22,7 @@
 #include "proxy/process/admin_port.h"
 #include "proxy/process/file_thread.h"
 #include "proxy/process/listeners.h"
+#include "proxy/process/member_reloads.h"
 #include "proxy/process/membership_driver.h"
 #include "proxy/process/renewal/sources.h"
 #include "proxy/process/service/service_manager.h"
@@ -79,7 +80,7 @@ class Reloader final : public control::Component, ReloaderDependencies {
   void on_signal();
   /// Returns true if the last reload of on_signal() was refused.
   bool has_refused_signal() const { return has_refused_signal_; }
-  /// Refuses the requests that have waited for long behind a read that hangs.
+  /// Refuses the requests that have waited for long behind a read that hangs, here or at a member.
   void on_tick(const control::Tick& tick) override;
   void close() override { thread_.close(); }
 
@@ -109,6 +110,7 @@ class Reloader final : public control::Component, ReloaderDependencies {
   std::vector<Request> waiting_;  ///< these need the next read
   bool has_signal_ = false;       ///< so does a SIGHUP
   bool has_refused_signal_ = false;
+  std::vector<std::shared_ptr<MemberReloads>> member_reloads_;
 };
 
 }  // namespace quorate::process

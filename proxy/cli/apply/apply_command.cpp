@@ -96,7 +96,7 @@ class Applier {
     const int code = plan_and_apply();
     if (code == kExitOk && !sides_.needs_restart.empty()) {
       if (!options_.change.request.dry_run) outcome_ = ApplyOutcome::kNeedsRestart;
-      progress_ << "this proxy still needs quorate upgrade, or a restart, for:\n";
+      progress_ << "these changes still need quorate upgrade, or a restart:\n";
       for (const std::string& line : sides_.needs_restart)
         progress_ << "  " << config::printable(line) << "\n";
     }
@@ -463,10 +463,11 @@ class Applier {
                        err_);
     if (!reply.ok()) return reply.error();
     ++done_;
-    for (const std::string& line : reply.value().silent_members) {
-      if (std::ranges::count(sides_.notes, line) == 0) warn(line);
-    }
     if (const int problem = check_members(reply.value().refusing_members)) return problem;
+    for (const std::string& name : sides_.context.reloaded_members) {
+      if (std::ranges::count(reply.value().other_members, name) == 0)
+        return refuse("proxy " + name + " has not answered, and may not have reloaded");
+    }
     if (sides_.context.is_alone) return plan_rest();
     if (plan_.steps.size() == 1) return kExitOk;
     int code = await_map(plan_.steps[1].fingerprint, {});

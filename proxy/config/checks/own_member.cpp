@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <mutex>
 #include <string>
 #include <vector>
 
@@ -26,14 +27,20 @@ bool is_own_address(const addrinfo& address) {
 }  // namespace
 
 bool is_own_host(const std::string& host) {
+  // A running member must still reload its file and its certificates while DNS fails.
+  static std::mutex mutex;
+  static std::string last_own;
   addrinfo hints{};
   hints.ai_socktype = SOCK_DGRAM;
   addrinfo* list = nullptr;
-  if (::getaddrinfo(host.c_str(), nullptr, &hints, &list) != 0) return false;
+  const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &list);
+  const std::lock_guard lock(mutex);
+  if (error != 0) return !host.empty() && host == last_own;
   bool is_own = false;
   for (const addrinfo* one = list; one != nullptr && !is_own; one = one->ai_next)
     is_own = is_own_address(*one);
   ::freeaddrinfo(list);
+  if (is_own) last_own = host;
   return is_own;
 }
 

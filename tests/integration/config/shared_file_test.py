@@ -29,6 +29,7 @@ class SharedFile(Test):
         load = MovingLoad(self, *[redis_at("10.0.0.1:6380", "word")] * 2)
 
         steps = shell.must(f"quorate init 10.0.1.1:6379 10.0.2.1:6379 --proxy {','.join(HOSTS)} --dir new")
+        self.assertEqual(shell.must("stat -c %a new/quorate.toml"), "600\n")
         shell.must(f"(set -e\n{steps.partition('on each host:')[2]})")
         wait_until(lambda: shell.run("quorate member list").stdout.count("voter") == 2, "two more voters")
         shell.wait_until_ready()
@@ -48,6 +49,8 @@ class SharedFile(Test):
         self.assertIn("pool remove", apply(text, "--prune"))
         for host in HOSTS:
             shell.must(f"ssh {host} quorate diff")
+        told = apply(text.replace("[admin]", "workers = 3\n[admin]", 1))
+        self.assertRegex(told, "(?s)still need quorate upgrade.*proxy b: workers.*proxy c: workers")
         shell.must("ssh 10.0.0.3 systemctl stop quorate")
         self.assertIn("proxy c is left out", apply(text + "max_clients = 777\n"))
         shell.must("ssh 10.0.0.2 quorate diff")
