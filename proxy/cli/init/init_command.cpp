@@ -280,6 +280,11 @@ class InitCall {
     if (!options_.admin.empty()) hosts_.admin = address_in_option("--admin-listen", options_.admin);
     const config::Environment environment = config::process_environment();
     const SharedFiles shared = share(text.value(), path, environment);
+    // The trial's file may hold passwords.
+    using std::filesystem::perms;
+    std::error_code error;
+    const perms mode = std::filesystem::status(path, error).permissions();
+    files_.front().is_secret = error || (mode & perms::others_read) == perms::none;
     out_ << fmt::format("{} becomes the file of {}. The pools and their keys stay.\n", path,
                         base::counted(hosts_.peers.size(), "host"));
     for (const std::string& name : shared.variables)
@@ -312,7 +317,11 @@ class InitCall {
 
   void print_files() {
     for (const NewFile& file : files_) {
-      if (!file.is_secret) out_ << "\n# ---- " << file.name << "\n" << file.text;
+      if (!file.is_secret) {
+        out_ << "\n# ---- " << file.name << "\n" << file.text;
+      } else if (&file == &files_.front()) {
+        out_ << file.name << " is not shown, because the trial's file is not public\n";
+      }
     }
   }
 
@@ -325,12 +334,15 @@ class InitCall {
     return environment;
   }
 
-  /// Returns the secret of the cluster on this host, so that a new file fits it; or a new secret.
-  std::string cluster_secret() const {
+  /// Returns a new secret, unless this host is one of the proxies and has the secret of a cluster.
+  std::string cluster_secret() {
     const std::string path = std::string(kPackageFolder) + "/secret";
     std::error_code error;
-    if (hosts_.peers.empty() || !(std::filesystem::exists(path, error) || error))
+    if (!(std::filesystem::exists(path, error) || error) ||
+        std::ranges::none_of(hosts_.peers, config::is_own_host, &config::Address::host)) {
       return member::random_hex(64);
+    }
+    proposal_.notes.push_back("the cluster's secret stays that of " + path);
     const auto secret = config::substitute("${file:" + path + "}", config::process_environment());
     if (!secret) throw backup::Error(secret.error() + "; the new files need it, so use sudo");
     return secret.value().text;
