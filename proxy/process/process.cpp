@@ -643,6 +643,7 @@ void Process::announce() {
 // ---- The map and the plan.
 
 void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
+  if (topology_.refuse_released_pools(settings_, *map)) membership_.define_pools();
   const bool differs = topology_.set_map(std::move(map)) || membership_.has_given_up_session();
   if (differs && phase_ != control::Phase::kStopping) publish_plan();
   if (topology_.map().drill() != nullptr) ticker_.hurry();

@@ -3,7 +3,7 @@
 import time
 
 import harness
-from harness import slow, wait_until
+from harness import HOST, free_port, slow, wait_until
 from harness.resp import Resp
 from harness.shard_faults import FaultsTest, ask, info, restart_empty, setting
 
@@ -96,6 +96,19 @@ class Release(FaultsTest):
         self.assertEqual(setting(servers[1], "masterauth"), "word")
         for one in others:
             one.proxy.thaw()
+
+    @slow
+    def test_a_voter_whose_file_still_has_the_pool_does_not_take_the_servers_again(self):
+        other = {"protocol": "redis", "backends": [self.redis().address]}
+        a, *late = self.found_shard((self.with_password(), self.with_password()), "abc")
+        self.ok(a.cli("pool", "release", "--yes"))
+        a.pools = {"q": {**other, "listen": f"{HOST}:{free_port()}"}}
+        a.write_config()
+        self.ok(a.cli("reload"))
+        self.ok(a.cli("pool", "remove", "-p", "p", "--yes"))
+        for member in late:
+            wait_until(lambda: "it was released and removed" in member.get("/readyz?verbose")[1], "the refusal")
+            self.assertFalse(member.epoch("p"))
 
     @slow
     def test_an_unfinished_release_goes_on_and_empties_no_replica(self):

@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "proxy/control/plan/seed.h"
+
 namespace quorate::control {
 
 namespace {
@@ -78,6 +80,19 @@ std::set<std::string> Topology::started_pools() const {
   std::set<std::string> names;
   for (const auto& [serial, pool] : map_->pools) names.insert(pool.spec.name);
   return names;
+}
+
+bool Topology::refuse_released_pools(const config::Settings& settings,
+                                     const cluster::ClusterMap& next) {
+  const size_t before = refused_pools_.size();
+  for (const config::PoolSettings& pool : settings.pools) {
+    const cluster::Pool* agreed = map_->find_pool(pool.name);
+    if (settings.cluster.grouped() && has_seed(pool) && agreed != nullptr &&
+        agreed->is_released() && next.find_pool(pool.name) == nullptr) {
+      refused_pools_[pool.name] = "it was released and removed; change this file, and reload";
+    }
+  }
+  return refused_pools_.size() != before;
 }
 
 bool Topology::has_replicas() const {

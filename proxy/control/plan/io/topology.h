@@ -41,6 +41,9 @@ class Topology {
   void set_refused_pools(std::map<std::string, std::string> pools) {
     refused_pools_ = std::move(pools);
   }
+  /// Refuses the released pools that `next` lacks, because Sentinels may manage their servers by
+  /// now. Returns true if there was one.
+  bool refuse_released_pools(const config::Settings& settings, const cluster::ClusterMap& next);
   const std::map<std::string, std::string>& refused_pools() const { return refused_pools_; }
   /// Returns the names of the pools in the map.
   std::set<std::string> started_pools() const;
