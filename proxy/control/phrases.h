@@ -13,6 +13,9 @@ constexpr uint64_t elapsed_ms(uint64_t then_ms, uint64_t now_ms) {
   return now_ms > then_ms ? now_ms - then_ms : 0;
 }
 
+/// `quorate status` shows only the first labels of a longer address, and commands accept them.
+inline constexpr size_t kLongestWholeAddress = 32;
+
 /// Returns base::format_duration_ms() without its blank, for a field of the log.
 std::string length_word(uint64_t length_ms);
 /// Returns "0", "0.05", "3.2" or "1388".

@@ -134,8 +134,6 @@ constexpr std::array<std::string_view, 9> kDispensable = {"P50", "LAG-MS", "ZONE
 /// These columns leave if no backend has a value.
 constexpr std::array<std::string_view, 6> kOptional = {"P50",   "LAG-MS", "ZONE",
                                                        "SLOTS", "NAME",   "ROLE"};
-/// An IPv4 address or a short name with its port is never longer.
-constexpr size_t kLongestWholeAddress = 32;
 constexpr std::string_view kReasonHeading = "REASON";
 
 std::vector<BackendRow> backend_rows(const admin::StatusReply& status) {
@@ -177,7 +175,7 @@ std::vector<Cells> narrow_columns(const std::vector<BackendRow>& rows) {
 /// Returns the fewest labels of `address` with which no other one of `all` begins.
 std::string short_address(const std::string& address, const std::set<std::string>& all) {
   const bool is_name = !address.starts_with("unix:") && !address.starts_with('[');
-  if (!is_name || address.size() <= kLongestWholeAddress) return address;
+  if (!is_name || address.size() <= control::kLongestWholeAddress) return address;
   for (size_t dot = address.find('.'); dot != std::string::npos; dot = address.find('.', dot + 1)) {
     const std::string start = address.substr(0, dot + 1);
     const auto next = std::next(all.lower_bound(start));

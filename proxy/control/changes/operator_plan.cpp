@@ -7,6 +7,7 @@
 #include "consensus/cluster/changes/saves.h"
 #include "proxy/common/json_fields.h"
 #include "proxy/control/changes/consequences.h"
+#include "proxy/control/phrases.h"
 
 namespace quorate::control {
 
@@ -30,12 +31,12 @@ OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
   }
   std::vector<const cluster::Backend*> found;
   std::vector<const cluster::Backend*> by_short_name;  // as `quorate status` shows a long DNS name
-  const bool is_part_of_ip = name.find_first_not_of("0123456789.") == std::string::npos;
   for (const auto& [serial, backend] : map.backends) {
     const bool in_pool = pool_name.empty() || map.pools.at(backend.pool).spec.name == pool_name;
     if (!in_pool || backend.state == cluster::BackendState::kRemoved) continue;
     if (backend.spec.name == name || backend.spec.address == name) found.push_back(&backend);
-    if (!is_part_of_ip && backend.spec.address.starts_with(name + "."))
+    const std::string& address = backend.spec.address;
+    if (address.size() > kLongestWholeAddress && address.starts_with(name + "."))
       by_short_name.push_back(&backend);
   }
   if (found.empty() && by_short_name.size() == 1) return by_short_name.front();

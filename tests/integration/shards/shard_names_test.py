@@ -85,6 +85,11 @@ class ShardNames(ShardsTest):
         tables = [line for line in text.splitlines() if "DEGRADED" not in line and "DOWN" not in line]
         self.assertEqual([line for line in tables if len(line) > 100 and " quorate " not in line], [])
 
+    def test_an_address_that_the_status_shows_whole_has_no_short_name(self):
+        self.preload("fake_dns", FAKE_DNS_FILE=self.write("hosts", HOST))
+        (member,) = self.found("a", {"backends": [f"one.new.invalid:{self.redis().port}"]})
+        self.assertIn('there is no backend "one"', member.cli("backend", "eject", "one", "--dry-run").stderr)
+
 
 if __name__ == "__main__":
     main()
