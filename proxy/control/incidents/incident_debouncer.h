@@ -7,7 +7,8 @@
 //
 // The proxies, servers and DNS names of a new cluster come up one by one. So during a first start,
 // the incidents that this causes are logged as info. The first start ends when all is well for the
-// first time, or after kFirstStartMs. What is still wrong then is logged again, at its own level.
+// first time, when a pool fails that has served or is refused, or after kFirstStartMs. What is
+// still wrong then is logged again, at its own level.
 //
 // Invariant: an incident has either no line, or one at its beginning and one at its end. It has one
 // more line when it first is down after it began as degraded, and one if it outlasts a first start.
@@ -37,7 +38,6 @@ class IncidentDebouncer {
   static constexpr uint64_t kFirstStartMs = 90'000;
 
   void begin_first_start() { is_first_start_ = true; }
-  /// Notes that all pools serve, and that no incident of a start is left.
   void end_first_start() { is_first_start_ = false; }
   bool is_first_start() const { return is_first_start_; }
 

@@ -130,6 +130,20 @@ class FirstStart(ClusterTest):
         server.kill()
         wait_until(lambda: any("pool refuses writes" in one for one in complaints(voter.proxy)), "an error")
 
+    @slow
+    def test_a_new_sidecar_logs_an_outage_as_an_error_although_an_older_incident_lasts(self):
+        self.publish_names()
+        primary, replica = self.redis(), self.redis()
+        self.other_pools = {"p": {"consistency": "async", "backends": [[primary.address, replica.address]]}}
+        voters = self.voters("a")
+        self.wait_for_event([voters[0].start()], "first start ended")
+        replica.kill()
+        sidecar = self.sidecar(voters).start()
+        sidecar.proxy.wait_until_ready()
+        wait_until(lambda: "one_copy:p" in sidecar.proxy.log(), "the older incident")
+        primary.kill()
+        wait_until(lambda: any("pool refuses writes" in one for one in complaints(sidecar.proxy)), "an error")
+
 
 if __name__ == "__main__":
     main()

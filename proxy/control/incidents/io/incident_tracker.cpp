@@ -72,24 +72,6 @@ double runnable_threads_per_core() {
   return runnable / cores;
 }
 
-/// Returns true if each server has answered and is in use, and no incident of a start is left.
-bool has_started(const relay::ServingPlan& plan, const BackendTracker& backends,
-                 const IncidentList& incidents) {
-  const auto is_unchecked = [&](const auto& backend) {
-    const BackendCondition* condition = backend != nullptr ? backends.find(backend->id) : nullptr;
-    return condition != nullptr && condition->reach == Reachability::kUnknown;
-  };
-  const auto is_of_start = [](IncidentKind kind) {
-    return kind != IncidentKind::kOverloaded && is_usual_at_start(kind);
-  };
-  const auto is_healthy = [&](const auto& pool) {
-    return pool == nullptr || backends.is_healthy(pool->id);
-  };
-  return std::ranges::all_of(plan.pools, is_healthy) &&
-         std::ranges::none_of(plan.backends, is_unchecked) &&
-         std::ranges::none_of(incidents.active, is_of_start, &Incident::kind);
-}
-
 }  // namespace
 
 uint64_t IncidentTracker::now_ms() const { return cluster_time_ms(from_.facts); }
@@ -394,16 +376,37 @@ const IncidentList& IncidentTracker::fresh_incidents() {
   }
   debouncer_.on_findings(assess(situation, shares_), !has_caught_up_, situation.now_ms, batch_);
   readiness_.on_incidents(incidents(), situation);
+  const bool has_error = std::ranges::count(batch_.lines, EventLevel::kError, &LogLine::level) != 0;
   publish();
-  if (debouncer_.is_first_start() && has_caught_up_ &&
-      has_started(situation.plan, backends_, incidents())) {
-    debouncer_.end_first_start();
-    common::log_info("first start ended");
-  }
+  if (debouncer_.is_first_start() && has_caught_up_) follow_first_start(situation.plan, has_error);
   common::set_first_start(debouncer_.is_first_start());
   is_stale_ = false;
   assessed_ms_ = situation.now_ms;
   return incidents();
+}
+
+/// An outage after the pools have served is not of the start, although older incidents may last.
+void IncidentTracker::follow_first_start(const relay::ServingPlan& plan, bool has_error) {
+  const auto is_unchecked = [&](const auto& backend) {
+    const BackendCondition* condition = backend != nullptr ? backends_.find(backend->id) : nullptr;
+    return condition != nullptr && condition->reach == Reachability::kUnknown;
+  };
+  const auto is_of_start = [](IncidentKind kind) {
+    return kind != IncidentKind::kOverloaded && is_usual_at_start(kind);
+  };
+  const auto is_healthy = [&](const auto& pool) {
+    return pool == nullptr || backends_.is_healthy(pool->id);
+  };
+  const std::vector<Incident>& active = incidents().active;
+  const bool serves = std::ranges::none_of(plan.backends, is_unchecked) &&
+                      std::ranges::count(active, Severity::kDown, &Incident::severity) == 0;
+  const bool is_well = serves && std::ranges::all_of(plan.pools, is_healthy) &&
+                       std::ranges::none_of(active, is_of_start, &Incident::kind);
+  if (is_well || (has_served_ && has_error) || !from_.topology.refused_pools().empty()) {
+    debouncer_.end_first_start();
+    common::log_info("first start ended");
+  }
+  has_served_ = has_served_ || serves;
 }
 
 void IncidentTracker::publish() {

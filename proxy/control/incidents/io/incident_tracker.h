@@ -106,6 +106,7 @@ class IncidentTracker final : public Component {
   const std::vector<std::string>& drift();
   ClusterCondition cluster_condition(const member::MemberStatus& member_status) const;
   void tell_peers();
+  void follow_first_start(const relay::ServingPlan& plan, bool has_error);
   void publish();
 
   const Sources from_;
@@ -130,6 +131,7 @@ class IncidentTracker final : public Component {
   std::optional<std::vector<std::string>> drift_;  ///< until the map or the file changes
   std::vector<std::string> renewal_problems_;
   bool has_caught_up_ = false;
+  bool has_served_ = false;  ///< during a first start
   uint64_t old_changes_ = 0;
   uint64_t has_leader_since_ms_ = 0;
   uint64_t plan_epoch_ = 0;
