@@ -1,7 +1,7 @@
 # quorate is built from pure libraries, which use no socket, file, clock or thread, and from a thin
 # layer that does the I/O. The simulations link without that layer, so the linker checks the split.
 cmake_minimum_required(VERSION 3.25)
-project(quorate VERSION 0.3.0 LANGUAGES C CXX)
+project(quorate VERSION 0.4.0 LANGUAGES C CXX)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

@@ -19,7 +19,7 @@ x-redis: &redis
     start_period: 5m
 
 x-quorate: &quorate
-  image: ${QUORATE_IMAGE:-quorate:0.3.0}
+  image: ${QUORATE_IMAGE:-quorate:0.4.0}
   read_only: true
   cap_drop: [ALL]
   restart: unless-stopped

@@ -94,7 +94,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: quorate, app.kubernetes.io/instance: quorate}
       containers:
         - name: quorate
-          image: quorate:0.3.0
+          image: quorate:0.4.0
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -18,7 +18,7 @@ spec:
     spec:
       initContainers:
         - name: quorate
-          image: quorate:0.3.0
+          image: quorate:0.4.0
           args: [run, --config, /etc/quorate/quorate.toml, --watch]
           restartPolicy: Always
           env:

@@ -4,5 +4,5 @@ description: A highly available Redis or memcached, with shards and replicas beh
 type: application
 keywords: [redis, valkey, memcached, proxy]
 kubeVersion: ">=1.29.0-0"
-version: 0.3.0
-appVersion: 0.3.0
+version: 0.4.0
+appVersion: 0.4.0
