@@ -167,7 +167,8 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Rebalances& all_r
     answering += from_.health.answers(backend->id) ? 1 : 0;
   }
   const bool ready = !is_starting || tried == count;
-  lines.push_back((ready ? "[+]pool " : "[-]pool ") + pool.name + ": " + std::to_string(answering) +
+  const char* mark = !ready ? "[-]" : answering == 0 && tried != 0 ? "[!]" : "[+]";
+  lines.push_back(std::string(mark) + "pool " + pool.name + ": " + std::to_string(answering) +
                   " of " + std::to_string(count) + " backends answer" +
                   source_of_checks(from_.topology.plan(), pool.id,
                                    from_.incident_tracker.backends(),

@@ -31,6 +31,7 @@ class Rendered(ChartTest):
             "restore.file=a": "either",
             f"{VOLUME},{S3}": "either",
             "backup.rclone.path=bucket/a:b": "must name a remote",
+            "backup.rclone.path=s3:bucket": "needs backup.rclone.configSecret",
             f"{VOLUME},auth.enabled=false,pool.users=a": "backup.user",
         }.items():
             self.assertIn(reason, self.template(values).stderr)

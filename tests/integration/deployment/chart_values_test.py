@@ -50,6 +50,8 @@ class Rendered(ValuesTest):
             "service.nodePort=30379": "NodePort or LoadBalancer",
             "service.type=NodePort,service.loadBalancerSourceRanges={10.0.0.0/8}": "needs service.type=LoadBalancer",
             "fullnameOverride=a.b": "no dot",
+            "servers.maxMemoryMiB=3072": "must be above",
+            "servers.maxMemoryMiB=1600,servers.resources.limits.memory=1.5Gi": "must be above",
         }.items():
             self.assertIn(reason, self.helm("template", CHART, "--set", values).stderr)
 

@@ -20,6 +20,9 @@ resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 512Mi}}` }}
 {{- if and $rclone.path (not (regexMatch "^[^/]+:" $rclone.path)) }}
 {{- fail "backup.rclone.path must name a remote, as in s3:BUCKET/FOLDER, or the backups end with their pod" }}
 {{- end }}
+{{- if and $rclone.path (not (or $rclone.configSecret $backup.env (hasPrefix ":" $rclone.path))) }}
+{{- fail "the remote of backup.rclone.path needs backup.rclone.configSecret, or variables in backup.env" }}
+{{- end }}
 {{- if and $hasStore .Values.pool.users (not $backup.user) }}
 {{- fail "with pool.users, backups need backup.user, and its backup.passwordSecret" }}
 {{- end }}

@@ -25,6 +25,13 @@
 {{- if and (include "quorate.keepsShards" .) (not .Values.upgrade.preUpgradeHook) (eq (include "quorate.installedShards" .) "0") }}
 {{- fail "upgrade.preUpgradeHook=false needs the value shards, because no Job then checks that every shard stays" }}
 {{- end }}
+{{- $limit := ((.Values.servers.resources).limits).memory | toString }}
+{{- if and (regexMatch "^[0-9.]+[MG]i?$" $limit) (not .Values.existingServers.backends) }}
+{{- $mebibytes := mulf (regexFind "[0-9.]+" $limit) (get (dict "M" 0.95 "Mi" 1 "G" 953 "Gi" 1024) (regexFind "[MG]i?" $limit)) }}
+{{- if le $mebibytes (float64 .Values.servers.maxMemoryMiB) }}
+{{- fail "servers.resources.limits.memory must be above servers.maxMemoryMiB, or the kernel kills a full server" }}
+{{- end }}
+{{- end }}
 {{- with .Values.service }}
 {{- if and (eq .type "ClusterIP") (or .nodePort .externalTrafficPolicy) }}
 {{- fail "service.nodePort and service.externalTrafficPolicy need the service.type NodePort or LoadBalancer" }}
