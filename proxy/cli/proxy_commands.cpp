@@ -47,12 +47,15 @@ int run_reload(const ReloadOptions& options, std::ostream& out, std::ostream& er
 int run_upgrade(const UpgradeOptions& options, std::ostream& out, std::ostream& err) {
   // The new process checks only `db`, and release 0.3.0 does not tell it that. The running process
   // knows which keys the file would hide, unless it cannot read the file.
-  std::ostringstream ignored;
-  if (const auto reload = ask_for_reload({.admin = options.admin, .dry_run = true}, ignored)) {
+  std::ostringstream refusal;
+  if (const auto reload = ask_for_reload({.admin = options.admin, .dry_run = true}, refusal)) {
     if (const auto why = control::refusal_for_hidden_keys(reload.value().changes)) {
       err << "quorate: nothing was changed, because " << *why << "\n";
       return kExitFailed;
     }
+  } else if (refusal.str().find(control::kBeforeThisFile) != std::string::npos) {
+    err << refusal.str();
+    return kExitFailed;
   }
   const std::string timeout_ms = std::to_string(options.timeout / std::chrono::milliseconds(1));
   const AdminAnswer answer =

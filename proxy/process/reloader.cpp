@@ -298,7 +298,8 @@ admin::ReloadReply Reloader::try_reload(const ReloadFiles& files, admin::ReloadR
     outcome.diagnostics += "warning: the peer port keeps its certificates until a restart\n";
   }
 
-  auto why = control::refusal_for_reload(settings_, wanted, topology_.map());
+  auto why = control::refusal_for_discovery(settings_, wanted, topology_.map());
+  if (!why) why = control::refusal_for_reload(settings_, wanted, topology_.map());
   if (!why) why = refusal_for_sentinel(files, settings_, topology_.plan());
   if (!why) why = control::refusal_for_policies(settings_, wanted, flags.force || is_dry_run);
   std::vector<std::string> lines;

@@ -296,6 +296,30 @@ std::string rewrite_line(const std::string& pool) {
          ": values that quorate pool reencrypt has not rewritten become unreadable";
 }
 
+std::optional<std::string> refusal_for_discovery(const config::Settings& running,
+                                                 const config::Settings& wanted,
+                                                 const cluster::ClusterMap& map) {
+  const auto discovers = [](const auto& pool) {
+    return pool.discovery != config::Discovery::kNone;
+  };
+  for (const config::PoolSettings& pool : wanted.pools) {
+    const config::PoolSettings* old = running.find_pool(pool.name);
+    const cluster::Pool* agreed = map.find_pool(pool.name);
+    if (!running.cluster.grouped() || old == nullptr || agreed == nullptr ||
+        agreed->shards.empty() || discovers(*old) == discovers(pool)) {
+      continue;
+    }
+    if (discovers(pool) && agreed->release != cluster::ReleaseStage::kReleased) {
+      return fmt::format("the cluster manages the servers: run quorate pool release -p {}{}",
+                         pool.name, kBeforeThisFile);
+    }
+    if (discovers(pool) || !agreed->is_released()) continue;
+    return fmt::format("the cluster still has the released pool: run quorate pool remove -p {}{}",
+                       pool.name, kBeforeThisFile);
+  }
+  return std::nullopt;
+}
+
 std::optional<std::string> refusal_for_policies(const config::Settings& running,
                                                 const config::Settings& wanted, bool force) {
   for (const config::PoolSettings& pool : wanted.pools) {

@@ -22,6 +22,12 @@ std::vector<std::string> reload_lines(const config::Settings& running,
 /// Returns true if the line makes a pool look for its keys in another place, by a setting that only
 /// the file keeps. No count of orphaned keys finds the old ones.
 bool redirects_pool(const std::string& line);
+/// Ends a refusal of a reload that also holds for `quorate upgrade`.
+inline constexpr std::string_view kBeforeThisFile = " before a proxy gets this file";
+/// Returns why a pool must not begin or cease to follow Sentinels while the map has it, or nullopt.
+std::optional<std::string> refusal_for_discovery(const config::Settings& running,
+                                                 const config::Settings& wanted,
+                                                 const cluster::ClusterMap& map);
 /// Returns why a reload with these lines needs --allow-hidden-keys, or nullopt.
 std::optional<std::string> refusal_for_hidden_keys(const std::vector<std::string>& lines);
 

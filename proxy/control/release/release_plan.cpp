@@ -103,6 +103,9 @@ std::vector<std::string> describe_release(const ReleasePlan& plan) {
     lines.emplace_back("nothing fails over any more, and no reply waits for a replica");
     lines.emplace_back(
         "the servers get their own settings back, and lose the user quorate-replica");
+    lines.emplace_back(
+        "a server without replicate_from loses replica-announce-ip and replica-announce-port: "
+        "behind NAT, set yours again before a Sentinel watches it");
   }
   if (plan.has_shards && plan.rewrites) {
     lines.emplace_back(
@@ -152,6 +155,12 @@ OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluste
   }
   if (file != settings.pools.end() &&
       (!settings.cluster.grouped() || file->discovery != config::Discovery::kNone)) {
+    if (settings.cluster.grouped() && named.ok() &&
+        named.value()->release != cluster::ReleaseStage::kReleased) {
+      return base::Failure{"the cluster manages the servers of pool " + name +
+                           ", but this proxy's file has `discovery`: use a proxy whose file lists "
+                           "the servers, or give this one such a file"};
+    }
     plan.command.text = "nothing to release: quorate does not manage the servers of pool " + name;
     return plan;
   }

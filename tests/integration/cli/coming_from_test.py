@@ -106,7 +106,13 @@ class ComingFrom(BackupTest):
             self.assertEqual(ask(one.start().address, "SENTINEL", "MASTERS"), [])
         load.check()
 
+        reader.until("pool release")
+        reader.must("copy keep")
+        self.refused(reader.run("quorate upgrade"), "run quorate pool release -p main before")
         reader.until("pool remove")
+        reader.must("copy replace")
+        self.refused(reader.run("quorate upgrade"), "run quorate pool remove -p main before")
+        reader.must("copy keep")
         for host in HOSTS:
             self.assertRegex(reader.must(f"ssh {host} quorate status -o json"), r'"kind": ?"sentinel"')
         reader.to_the_end()
