@@ -23,6 +23,7 @@ void MemberReloads::ask(member::Membership& membership, const config::ClusterSet
     if (port != nullptr && map->find_member(one.name) != nullptr && one.name != cluster.member)
       awaited_.insert(one.name);
   }
+  changes_of_[cluster.member] = reply_.changes;
   if (awaited_.empty()) return end();
   for (const std::string& name : std::set(awaited_)) {
     port->ask(map->find_member(name)->address, member::encode(member::Question(request)),
@@ -48,9 +49,11 @@ void MemberReloads::on_answer(const std::string& name, const std::string& text,
   } else if (std::string why = answer.value().diagnostics;
              !answer.value().ok || base::tells_of(why, base::ErrorKind::kDoesNotStart)) {
     while (why.ends_with('\n')) why.pop_back();
+    std::ranges::replace(why, '\n', ' ');
     reply_.refusing_members.push_back("proxy " + name + ": " + why);
   } else {
     reply_.other_members.push_back(name);
+    changes_of_[name] = answer.value().changes;
     for (std::string line : answer.value().changes) {
       if (base::tells_of(line, base::ErrorKind::kNeedsNewProcess))
         line = "proxy " + name + ": " + line;
@@ -61,6 +64,15 @@ void MemberReloads::on_answer(const std::string& name, const std::string& text,
 }
 
 void MemberReloads::end() {
+  // The hash covers the file, but not the secrets that it names.
+  for (const std::string& line : reply_.changes) {
+    for (const auto& [name, changes] : changes_of_) {
+      if (!line.ends_with("(secret)") || std::ranges::count(changes, line) != 0) continue;
+      reply_.silent_members.push_back("proxy " + name + " keeps its " +
+                                      line.substr(0, line.find(": ")) +
+                                      ": check that its host has the new secret");
+    }
+  }
   // The id of a plan must not depend on the order of the answers.
   for (auto* lines : {&reply_.changes, &reply_.silent_members, &reply_.refusing_members})
     std::ranges::sort(*lines);

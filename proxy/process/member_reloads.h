@@ -5,11 +5,13 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "proxy/admin/replies.h"
 #include "proxy/config/settings.h"
@@ -42,6 +44,7 @@ class MemberReloads : public std::enable_shared_from_this<MemberReloads> {
   base::Instant deadline_;
   Done done_;
   std::set<std::string> awaited_;
+  std::map<std::string, std::vector<std::string>> changes_of_;  ///< by member
 };
 
 }  // namespace quorate::process
