@@ -78,7 +78,8 @@ class Backup {
                             keys_text(plaintext_));
     }
     return report + (is_streamed()
-                         ? "the output is not verified; quorate restore --dry-run does that\n"
+                         ? "the output is not verified, and a key may count twice; quorate restore "
+                           "--dry-run checks both\n"
                          : "verified the file: it has these keys, and its checksum is right\n");
   }
 

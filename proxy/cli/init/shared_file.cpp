@@ -57,7 +57,7 @@ class FileSharer {
 
   base::Result<SharedFiles, std::string> share(const std::string& path) {
     const auto loaded = config::load(text_, path, recording_environment());
-    if (!loaded) return base::Failure{config::render(loaded.error(), config::Colour::kNever)};
+    if (!loaded) return base::Failure{"the file has errors; see quorate check " + path};
     const config::Settings& old = loaded.value().settings;
     if (old.cluster.grouped() && old.cluster.bootstrap.size() != 1)
       return base::Failure{path + " is not of a cluster of one proxy: edit its `bootstrap`"};
