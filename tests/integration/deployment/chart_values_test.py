@@ -108,6 +108,18 @@ class Installed(ValuesTest):
         self.assertIn("set fullnameOverride=shop-quorate", done.stderr)
 
     @slow
+    def test_a_removed_replica_does_not_return_with_its_volume(self):
+        self.api = ControlPlane(self)
+        self.upgrade("replicasPerShard=1")
+        spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+        for number in range(3):
+            metadata = {"name": f"data-shop-quorate-shard-0-{number}"}
+            self.api.create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec})
+        self.upgrade("replicasPerShard=1")
+        done = self.helm("upgrade", "shop", CHART, "--no-hooks", "--set", "replicasPerShard=2")
+        self.assertIn("kubectl delete pvc data-shop-quorate-shard-0-2 -n", done.stderr)
+
+    @slow
     def test_the_first_job_uses_a_new_account_only_when_it_exists(self):
         def accounts():
             text = self.must_helm(

@@ -71,11 +71,15 @@ class Upgrades(LabTest):
             ("consistency=async,replicasPerShard=2", 3),
             (f"consistency=all,replicasPerShard=1,{ROLL}", 2),
             ("consistency=none", 1),
-            ("consistency=all", 2),
         ):
             self.upgrade(values)
             self.assertEqual(self.copies(), [copies] * 2)
             self.check_keys()
+        self.check_refused("consistency=all", "kubectl delete pvc data-quorate-shard-0-1")
+        self.must_kubectl("delete", "pvc", "data-quorate-shard-0-1", "data-quorate-shard-1-1")
+        self.upgrade("consistency=all")
+        self.assertEqual(self.copies(), [2, 2])
+        self.check_keys()
 
     def test_settings_of_the_servers_and_of_the_pool_change(self):
         self.install()

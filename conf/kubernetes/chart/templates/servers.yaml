@@ -41,6 +41,17 @@ spec:
 {{- if ne $hasVolumes (not (empty .spec.volumeClaimTemplates)) }}
 {{- fail "protocol and servers.persistence.enabled cannot change" }}
 {{- end }}
+{{- /* A replica that has left may have taken writes since, so a join does not delete its keys. */}}
+{{- if and (gt (int .spec.replicas) 0) (has (include "quorate.consistency" $) (list "async" "all")) }}
+{{- $claims := list }}
+{{- range untilStep (int .spec.replicas) (int $set.size) 1 }}
+{{- $claim := printf "data-%s-%d" $set.name . }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}{{ $claims = append $claims $claim }}{{ end }}
+{{- end }}
+{{- with $claims }}
+{{- fail (printf "a removed replica can return only with an empty volume: kubectl delete pvc %s -n %s" (join " " .) $.Release.Namespace) }}
+{{- end }}
+{{- end }}
 {{- $keepsKeys := or $hasVolumes (and $isRedis (gt (min .spec.replicas $set.size) 1)) }}
 {{- if not (or $keepsKeys $.Values.upgrade.allowKeyLoss (eq $checksum (get .metadata.annotations "checksum/pod"))) }}
 {{- fail (printf "this upgrade restarts the servers of %s, which then lose keys; upgrade.allowKeyLoss does it anyway" $set.name) }}
