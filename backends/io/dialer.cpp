@@ -163,8 +163,7 @@ class Dialer::Attempt final : public Stream::Listener {
 
   void time_out_in(uint64_t ms) {
     deadline_ms_ = uv_now(dialer_.loop_) + ms;
-    uv_timer_start(
-        &timer_, [](uv_timer_t* timer) { of(timer).time_out(); }, ms, 0);
+    uv_timer_start(&timer_, [](uv_timer_t* timer) { of(timer).time_out(); }, ms, 0);
   }
 
   void time_out() {
@@ -298,8 +297,7 @@ class Dialer::Attempt final : public Stream::Listener {
 
   // Uses the timer, because `done` must not be called from within dial().
   void finish_soon() {
-    uv_timer_start(
-        &timer_, [](uv_timer_t* timer) { of(timer).finish(nullptr); }, 0, 0);
+    uv_timer_start(&timer_, [](uv_timer_t* timer) { of(timer).finish(nullptr); }, 0, 0);
   }
 
   void finish(Stream* stream, const tls::Peer& peer = {}) {

@@ -57,8 +57,7 @@ void close_handle(Handle*& handle) {
 
 struct TlsAcceptor::Connection {
   Connection(TlsAcceptor& host, Stream& stream, const tls::Choice& choice)
-      : shaker(
-            stream, [&host, this] { host.on_event(*this); }, choice, host.party_) {}
+      : shaker(stream, [&host, this] { host.on_event(*this); }, choice, host.party_) {}
 
   Handshaker shaker;
   std::string_view plain_refusal;

@@ -41,9 +41,7 @@ template <class Value, class Type>
 concept Is = std::is_same_v<std::remove_const_t<Value>, Type>;
 
 template <class Format, class Io, class Value>
-concept Describes = requires(Io& io, Value& value) {
-  Format::fields(io, value);
-};
+concept Describes = requires(Io& io, Value& value) { Format::fields(io, value); };
 
 /// Reads and validates fields. Errors are recorded, so the caller checks only once, at the end.
 template <class Format>
@@ -76,7 +74,7 @@ class FieldReader {
 
   /// Reads a map whose key is a field of its values. The keys must ascend.
   template <class Key, class Value>
-  void table(auto& values, Key Value::*key) {
+  void table(auto& values, Key Value::* key) {
     for (uint32_t left = count(1); left > 0 && !bad(); --left) {
       Value value;
       field(value);

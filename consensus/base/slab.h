@@ -31,7 +31,7 @@ class Slab {
     for (auto& entry : entries_) {
       if (entry.object != nullptr) erase(entry.id());
     }
-    for (T* free : free_memory_) ::operator delete (free, std::align_val_t{alignof(T)});
+    for (T* free : free_memory_) ::operator delete(free, std::align_val_t{alignof(T)});
   }
 
   /// Makes an object; its id is passed as the first argument of its constructor.
@@ -87,7 +87,7 @@ class Slab {
   static constexpr size_t kKeptFree = 64;
 
   void* take_memory() {
-    if (free_memory_.empty()) return ::operator new (sizeof(T), std::align_val_t{alignof(T)});
+    if (free_memory_.empty()) return ::operator new(sizeof(T), std::align_val_t{alignof(T)});
     T* memory = free_memory_.back();
     free_memory_.pop_back();
     return memory;
@@ -96,7 +96,7 @@ class Slab {
     if (free_memory_.size() < kKeptFree) {
       free_memory_.push_back(memory);
     } else {
-      ::operator delete (memory, std::align_val_t{alignof(T)});
+      ::operator delete(memory, std::align_val_t{alignof(T)});
     }
   }
 

@@ -95,7 +95,7 @@ struct KeyPolicies {
 struct ExceptionList {
   const char* key;       ///< in the file, and in the request of `pool rollout`
   const char* list_key;  ///< the list from which it exempts keys
-  std::vector<std::string> KeyPolicies::*prefixes;
+  std::vector<std::string> KeyPolicies::* prefixes;
   std::optional<Feature> feature;  ///< nullopt for leases
 
   const std::vector<std::string>& in(const KeyPolicies& policies) const {

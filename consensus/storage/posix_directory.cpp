@@ -89,7 +89,7 @@ class PosixDirectory : public Directory {
   Result<std::string> read(const std::string& name) override {
     const Descriptor file(::openat(fd_.get(), name.c_str(), O_RDONLY | O_CLOEXEC));
     if (!file.open()) return failure(ErrorKind::kInput, path_of(name), "open");
-    struct stat info {};
+    struct stat info{};
     if (::fstat(file.get(), &info) != 0) return failure(ErrorKind::kInput, path_of(name), "fstat");
     std::string bytes(static_cast<size_t>(info.st_size), '\0');
     size_t filled = 0;

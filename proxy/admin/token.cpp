@@ -47,7 +47,7 @@ std::string why(const std::string& path) { return path + ": " + std::strerror(er
 /// Returns true if no other user can write to the directory: an attacker may have created it in
 /// /tmp first. Outside /tmp, root may use another user's directory.
 bool is_private(const std::string& path) {
-  struct stat status {};
+  struct stat status{};
   const bool may_be_anybodys = ::geteuid() == 0 && !path.starts_with("/tmp/");
   return ::lstat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode) &&
          (status.st_uid == ::geteuid() || may_be_anybodys) && (status.st_mode & 022) == 0;
@@ -70,7 +70,7 @@ std::string folder_of_token(uint16_t port) {
   timespec since{};
   for (const std::string& folder :
        {directory(), std::string("/run/quorate"), "/run/user/" + user + "/quorate", in_tmp()}) {
-    struct stat status {};
+    struct stat status{};
     const std::string path = folder + name_of(port);
     if (!is_private(folder) || ::lstat(path.c_str(), &status) != 0) continue;
     const timespec& at = status.st_mtim;

@@ -84,9 +84,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   ApplyOptions apply_options;
   const std::function<void()> declarations[] = {
       [&] { add_daily_commands(app, result); },
-      [&] {
-        add_setup_commands(app, {argv, argv + argc}, result);
-      },
+      [&] { add_setup_commands(app, {argv, argv + argc}, result); },
       [&] { add_init_command(app, result); },
       [&] { add_change_commands(app, change_options, result); },
       [&] { add_apply_commands(app, apply_options, result); },

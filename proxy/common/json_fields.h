@@ -71,9 +71,7 @@ template <class Value>
 using JsonObject = std::vector<std::pair<std::string, Value>>;
 
 template <class Enum>
-concept HasJsonNames = requires(Enum value) {
-  json_names(value);
-};
+concept HasJsonNames = requires(Enum value) { json_names(value); };
 
 template <HasJsonNames Enum>
 constexpr std::string_view json_name(Enum value) {
@@ -207,13 +205,9 @@ concept Optional = std::same_as<T, std::optional<typename T::value_type>>;
 template <class T>
 concept Text = std::convertible_to<T, std::string_view>;
 template <class T>
-concept Container = !Text<T> && requires(T all) {
-  all.begin();
-};
+concept Container = !Text<T> && requires(T all) { all.begin(); };
 template <class T>
-concept Map = Container<T> && requires(T all) {
-  all.begin()->second;
-};
+concept Map = Container<T> && requires(T all) { all.begin()->second; };
 template <class T>
 concept Open = std::same_as<T, OpenEnum<typename T::Known>>;
 

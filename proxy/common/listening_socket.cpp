@@ -122,7 +122,7 @@ base::Result<ListeningSocket, std::string> ListeningSocket::bind(
       return Failure{cannot_listen(spec, ENAMETOOLONG)};
     std::memcpy(address.sun_path, spec.path.data(), spec.path.size());
     // A socket file that a killed process has left behind is removed. A live socket is in use.
-    struct stat status {};
+    struct stat status{};
     if (::lstat(spec.path.c_str(), &status) == 0) {
       if (!S_ISSOCK(status.st_mode) || is_alive(address))
         return Failure{cannot_listen(spec, EADDRINUSE)};

@@ -137,7 +137,7 @@ class Comparison {
 
   template <class Owner>
   void compare_member(const Owner& before_owner, const Owner& after_owner,
-                      std::vector<Address> Owner::*member, const Line& line) {
+                      std::vector<Address> Owner::* member, const Line& line) {
     const std::vector<Address>& before = field_of(before_owner, member);
     const std::vector<Address>& after = field_of(after_owner, member);
     const Reload reload = line.traits.reload;
@@ -199,7 +199,7 @@ class Comparison {
   }
 
   void compare_member(const AdminSettings& before, const AdminSettings& after,
-                      std::vector<OperatorSettings> AdminSettings::*list, const Line& line) {
+                      std::vector<OperatorSettings> AdminSettings::* list, const Line& line) {
     const auto name_of = [](const OperatorSettings& one) {
       return one.secrets.contains("name") ? std::string(kSecret) : one.name;
     };

@@ -54,7 +54,8 @@ std::string shown_member(const Owner& owner, Member member, const Key<Owner>& ke
   return shown(field_of(owner, member), key.traits, owner.secrets.contains(key.name));
 }
 
-std::string shown_member(const PoolSettings& pool, std::vector<BackendSettings> PoolSettings::*list,
+std::string shown_member(const PoolSettings& pool,
+                         std::vector<BackendSettings> PoolSettings::* list,
                          const Key<PoolSettings>&) {
   std::string text = "[\n";
   for (const BackendSettings& backend : pool.*list) {
@@ -63,7 +64,7 @@ std::string shown_member(const PoolSettings& pool, std::vector<BackendSettings> 
   return text + "]";
 }
 
-std::string shown_member(const PoolSettings& pool, std::vector<RuleSettings> PoolSettings::*list,
+std::string shown_member(const PoolSettings& pool, std::vector<RuleSettings> PoolSettings::* list,
                          const Key<PoolSettings>&) {
   std::string text = "[\n";
   for (const RuleSettings& rule : pool.*list) {
@@ -78,7 +79,7 @@ std::string shown_member(const PoolSettings& pool, std::vector<RuleSettings> Poo
   return text + "]";
 }
 
-std::string shown_member(const PoolSettings& pool, std::vector<std::string> PoolSettings::*list,
+std::string shown_member(const PoolSettings& pool, std::vector<std::string> PoolSettings::* list,
                          const Key<PoolSettings>& key) {
   const std::string text = shown(pool.*list, key.traits, pool.secrets.contains(key.name));
   const bool has_keys = list == &PoolSettings::encrypt_keys && !pool.encrypt_keys.empty();

@@ -119,7 +119,7 @@ struct FieldTypes<BackendSettings> {
 
 /// Returns the field of `owner` that `member` points to. A pool's limits lie one level deeper.
 template <class Owner, class T, class Holder>
-auto& field_of(Owner& owner, T Holder::*member) {
+auto& field_of(Owner& owner, T Holder::* member) {
   if constexpr (std::is_same_v<Holder, PoolLimits>) {
     return owner.limits.*member;
   } else {

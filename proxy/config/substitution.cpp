@@ -84,8 +84,8 @@ bool is_readable_by_all(const std::string& path) {
 
 /// Kubernetes mounts folders with the mode 0777, but read-only.
 bool may_all_write(const std::filesystem::path& path) {
-  struct stat status {};
-  struct statvfs mount {};
+  struct stat status{};
+  struct statvfs mount{};
   if (::stat(path.c_str(), &status) != 0 || (status.st_mode & S_IWOTH) == 0) return false;
   // In a folder with the sticky bit, only the owner may replace a file.
   const bool is_open =

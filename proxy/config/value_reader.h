@@ -66,7 +66,7 @@ class ValueReader {
   void read(const Value& value, const Field& field, tls::Choice& target);
   void read(const Value& value, const Field& field, tls::Verify& target);
   template <class Enumeration>
-  requires std::is_enum_v<Enumeration>
+    requires std::is_enum_v<Enumeration>
   void read(const Value& value, const Field& field, Enumeration& target);
 
   std::optional<Text> read_text(const Value& value, const Field& field, std::string_view wanted);
@@ -85,7 +85,7 @@ class ValueReader {
 };
 
 template <class Enumeration>
-requires std::is_enum_v<Enumeration>
+  requires std::is_enum_v<Enumeration>
 void ValueReader::read(const Value& value, const Field& field, Enumeration& target) {
   const auto text = read_text(value, field, "a string");
   if (!text) return;

@@ -22,7 +22,7 @@ struct ClientMemory {
 
 struct ClientMemoryKind {
   const char* name;
-  size_t ClientMemory::*bytes;
+  size_t ClientMemory::* bytes;
 };
 inline constexpr ClientMemoryKind kClientMemoryKinds[] = {
     {"commands", &ClientMemory::commands},

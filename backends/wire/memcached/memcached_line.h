@@ -35,7 +35,7 @@ inline const char* find_blank(const char* begin, const char* p, const char* end)
     const uint64_t found = (word - kOnes * 0x21) & ~word & kHighs;
     return p + (std::countr_zero(found) >> 3);
   }
-  while (p<end&& static_cast<unsigned char>(*p)> ' ') ++p;
+  while (p < end && static_cast<unsigned char>(*p) > ' ') ++p;
   return p;
 }
 

@@ -53,9 +53,11 @@ void erase_session(ClusterMap& map, SessionId id) {
 /// such a proxy out, even if it is cut off. It cannot use a server that is admitted later.
 bool needs_new_configurations(const ClusterMap& map, const Pool& pool, const RaiseVersion& change) {
   return map.cluster_version < 3 && change.cluster_version >= 3 && pool.spec.is_quorum() &&
-         std::ranges::any_of(map.backends, [&](const auto& entry) {
-           return entry.second.pool == pool.serial && entry.second.incarnation;
-         });
+         std::ranges::any_of(
+             map.backends,
+             [&](const auto& entry) {
+               return entry.second.pool == pool.serial && entry.second.incarnation;
+             });
 }
 
 /// A member keeps the zone when its session ends.

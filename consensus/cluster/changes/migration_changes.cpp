@@ -102,7 +102,7 @@ bool is_valid(const MigrationProgress& progress) {
 }
 
 /// Refuses unless the pool has a migration whose `field` has this value.
-Verdict check_migration(const ClusterMap& map, PoolSerial serial, uint64_t Migration::*field,
+Verdict check_migration(const ClusterMap& map, PoolSerial serial, uint64_t Migration::* field,
                         uint64_t value) {
   const std::optional<Migration>& migration = map.pools.at(serial).migration;
   if (!migration) return no_such("migration");

@@ -15,7 +15,7 @@ namespace quorate::cluster {
 struct PrefixList {
   const char* key;     ///< in the file
   const char* option;  ///< of `pool rollout`, as its request spells it
-  std::vector<std::string> KeyPolicies::*prefixes;
+  std::vector<std::string> KeyPolicies::* prefixes;
   bool allows_all;  ///< a pool with consistency "all" may have the list
 
   const std::vector<std::string>& in(const KeyPolicies& policies) const {

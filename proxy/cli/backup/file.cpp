@@ -16,7 +16,7 @@
 namespace quorate::backup {
 
 File::File(std::string path, Mode mode) : path_(std::move(path)) {
-  struct stat facts {};
+  struct stat facts{};
   if (mode != Mode::kScratch && ::stat(path_.c_str(), &facts) == 0 && !S_ISREG(facts.st_mode)) {
     throw Error(path_ + " is not a regular file");
   }

@@ -24,7 +24,7 @@ void sleep_or_cancel(base::Duration pause, const std::function<void()>& cancel) 
   sigset_t signals;
   sigemptyset(&signals);
   for (const int number : {SIGINT, SIGTERM}) {
-    struct sigaction action {};
+    struct sigaction action{};
     ::sigaction(number, nullptr, &action);
     if (action.sa_handler == SIG_DFL) sigaddset(&signals, number);
   }

@@ -57,7 +57,8 @@ EndedSweep await_sweep(const std::string& list, admin::SweepRequest request, std
   return ended;
 }
 
-uint64_t sum_over(const std::vector<SweptServerReply>& servers, uint64_t SweptServerReply::*count) {
+uint64_t sum_over(const std::vector<SweptServerReply>& servers,
+                  uint64_t SweptServerReply::* count) {
   uint64_t sum = 0;
   for (const SweptServerReply& server : servers) sum += server.*count;
   return sum;
@@ -147,7 +148,7 @@ KeysInPlan keys_in_plan(const ChangeOptions& options, const control::OperatorReq
   const std::vector<SweptServerReply>& servers = ended.servers;
   const bool is_partial = std::ranges::any_of(servers, &SweptServerReply::partial);
   std::vector<std::string> lines;
-  const auto tell = [&](uint64_t SweptServerReply::*field, const char* what) {
+  const auto tell = [&](uint64_t SweptServerReply::* field, const char* what) {
     const uint64_t count = sum_over(servers, field);
     if (count != 0)
       lines.push_back(fmt::format("{}{} {}", is_partial ? "at least " : "", count, what));

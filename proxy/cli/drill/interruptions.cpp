@@ -24,7 +24,7 @@ Interruptions::Interruptions() {
     const int number = kSignals[index];
     ::sigaction(number, nullptr, &earlier_[index]);
     if (number == SIGHUP && earlier_[index].sa_handler == SIG_IGN) continue;  // under nohup
-    struct sigaction action {};
+    struct sigaction action{};
     // If the parent has left SIGCHLD ignored, no exit code of a command could be read.
     action.sa_handler = number == SIGPIPE || number == SIGTSTP ? SIG_IGN
                         : number == SIGCHLD                    ? SIG_DFL

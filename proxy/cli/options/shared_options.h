@@ -25,8 +25,7 @@ CLI::Option* add_time_function(CLI::App& command, const char* name,
 
 template <class Time>
 CLI::Option* add_time_option(CLI::App& command, const char* name, Time& time, const char* what) {
-  return add_time_function(
-      command, name, [&time](base::Duration length) { time = length; }, what);
+  return add_time_function(command, name, [&time](base::Duration length) { time = length; }, what);
 }
 
 }  // namespace quorate::cli

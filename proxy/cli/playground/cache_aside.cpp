@@ -139,7 +139,7 @@ std::shared_ptr<CacheAside::Row> CacheAside::hot_row() const {
   return hot_row_;
 }
 
-void CacheAside::count(uint64_t CacheCounts::*counter) {
+void CacheAside::count(uint64_t CacheCounts::* counter) {
   const std::lock_guard lock(mutex_);
   ++(counts_.*counter);
 }

@@ -51,7 +51,7 @@ class CacheAside {
   /// Replaces the hot row by a new one.
   std::shared_ptr<Row> add_row();
   std::shared_ptr<Row> hot_row() const;
-  void count(uint64_t CacheCounts::*counter);
+  void count(uint64_t CacheCounts::* counter);
 
   const std::string prefix_;
   std::vector<config::Address> proxies_;

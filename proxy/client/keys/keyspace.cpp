@@ -102,8 +102,7 @@ uint64_t Keyspace::size() {
 }
 
 void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit) {
-  scan(
-      database, visit, [] {}, nullptr);
+  scan(database, visit, [] {}, nullptr);
 }
 
 void Keyspace::scan_with_types(uint32_t database,

@@ -20,7 +20,7 @@ template <class Counters>
 struct CounterMetric {
   std::string_view name;  ///< empty for another sample of the metric in the row above
   std::string_view help;
-  uint64_t Counters::*counter = nullptr;
+  uint64_t Counters::* counter = nullptr;
   const char* label = "";  ///< appended to the labels of the pool or backend
 };
 

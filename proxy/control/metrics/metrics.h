@@ -16,7 +16,7 @@ namespace quorate::control {
 struct QuorumCounter {
   const char* name;  ///< the middle part of quorate_replication_…_total
   const char* help;
-  uint64_t quorum::Counters::*counter;
+  uint64_t quorum::Counters::* counter;
 };
 inline constexpr QuorumCounter kQuorumCounters[] = {
     {"direct_reads", "Reads answered by a majority of backends that agreed.",

@@ -17,7 +17,7 @@ using link::NearCacheCounters;
 
 struct NearCacheMetric {
   const char* name;
-  uint64_t NearCacheCounters::*count;
+  uint64_t NearCacheCounters::* count;
   const char* help;
 };
 constexpr auto kNearCacheMetrics = std::to_array<NearCacheMetric>({

@@ -9,7 +9,7 @@ namespace {
 
 template <class Reading>
 TrafficCounts counts_between(const Reading& first, const Reading& last) {
-  const auto growth_of = [&](uint64_t Reading::*count) {
+  const auto growth_of = [&](uint64_t Reading::* count) {
     return last.*count - std::min(first.*count, last.*count);
   };
   auto latency = last.latency;

@@ -33,7 +33,7 @@ std::optional<PrefixValues> prefixes_in(std::string_view text) {
 
 /// Returns the member of `spec`, which may lie one level deeper.
 template <class T, class Holder>
-auto& member_in_spec(auto& spec, T Holder::*member) {
+auto& member_in_spec(auto& spec, T Holder::* member) {
   if constexpr (std::is_same_v<Holder, cluster::DetectionSpec>) {
     return spec.detection.*member;
   } else if constexpr (std::is_same_v<Holder, ring::PlacementSpec>) {
@@ -79,7 +79,7 @@ std::vector<T> possible_values() {
 }
 
 template <class InFile, class InMap, class Holder>
-AgreedSetting::Members members_of(InFile config::PoolSettings::*in_file, InMap Holder::*in_map) {
+AgreedSetting::Members members_of(InFile config::PoolSettings::* in_file, InMap Holder::* in_map) {
   static_assert(
       std::is_same_v<InMap,
                      std::conditional_t<std::is_same_v<InFile, base::Duration>, uint32_t, InFile>>,

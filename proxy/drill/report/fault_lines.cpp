@@ -199,7 +199,7 @@ class FaultLines {
       const ObservedEvent* in_use = nullptr;
     };
     std::map<std::pair<std::string, std::string>, Return> backends;
-    const auto collect = [&](control::EventKind kind, const ObservedEvent* Return::*field) {
+    const auto collect = [&](control::EventKind kind, const ObservedEvent* Return::* field) {
       for (const ObservedEvent* event : find(to_string(kind), window_.began_ms)) {
         if (!concerns(*event) || event->first_ms() < gone_ms(*event)) continue;
         const ObservedEvent*& first = backends[{event->pool, event->backend}].*field;

@@ -198,7 +198,7 @@ class Page {
   std::string plots(const TimeAxis& axis, const char* title, uint64_t commands,
                     const std::vector<SeriesPoint>& series) const {
     if (commands == 0 || series.empty()) return {};
-    const auto curve = [&](const char* label, const char* style, uint64_t ReportedCounts::*count,
+    const auto curve = [&](const char* label, const char* style, uint64_t ReportedCounts::* count,
                            Scale scale) {
       Curve result{label, style, {}};
       for (const SeriesPoint& point : series) {
@@ -229,7 +229,7 @@ class Page {
 
   static std::string clients(const ReportedClients& seen) {
     Table phases({"", "Before", "During", "After"}, 3);
-    const auto add = [&](const char* label, uint64_t ReportedCounts::*count,
+    const auto add = [&](const char* label, uint64_t ReportedCounts::* count,
                          std::string (*words)(double)) {
       const auto cell = [&](const std::optional<ReportedCounts>& phase) {
         return phase && phase->commands > 0 ? words(real(*phase.*count)) : "–";

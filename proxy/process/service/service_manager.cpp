@@ -73,8 +73,7 @@ void ServiceManager::on_tick(const control::Tick& tick) {
                            .headline(incident_tracker_.now_ms())
                            .substr(0, kLongestServiceStatus);
   // A headline may quote a server. A line break in it would begin another message.
-  std::ranges::replace_if(
-      status, [](char letter) { return letter < ' ' || letter > '~'; }, ' ');
+  std::ranges::replace_if(status, [](char letter) { return letter < ' ' || letter > '~'; }, ' ');
   if (status != status_ && say("STATUS=" + status)) status_ = std::move(status);
 }
 

@@ -24,7 +24,7 @@ bool is_one_script(const std::vector<SentScript>& sent) {
 }
 
 /// Drops the candidates that lack the flag, unless all do.
-void prefer(std::vector<SentScript>& candidates, bool SentScript::*flag) {
+void prefer(std::vector<SentScript>& candidates, bool SentScript::* flag) {
   if (std::ranges::none_of(candidates, flag)) return;
   std::erase_if(candidates, [flag](const SentScript& one) { return !(one.*flag); });
 }

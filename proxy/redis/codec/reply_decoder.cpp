@@ -61,7 +61,7 @@ std::string_view ReplyDecoder::on_reply(Session& session, std::string_view note,
 }
 
 template <class Decode>
-void ReplyDecoder::decode_array(std::string_view reply, uint32_t ValuePlace::*index,
+void ReplyDecoder::decode_array(std::string_view reply, uint32_t ValuePlace::* index,
                                 Decode decode) {
   wire::RespCursor cursor(reply);
   wire::RespElement header;

@@ -44,7 +44,7 @@ class ReplyDecoder final : public session::ReplyHandler {
  private:
   /// Appends the array `reply`, with `decode` for each element that the note has a place in.
   template <class Decode>
-  void decode_array(std::string_view reply, uint32_t ValuePlace::*index, Decode decode);
+  void decode_array(std::string_view reply, uint32_t ValuePlace::* index, Decode decode);
   void decode_command(std::string_view reply);
   /// Appends the reply for place_, and moves on.
   void decode_place(std::string_view reply);

@@ -94,7 +94,7 @@ PoolCache* NearCache::cache_for(const Command& command) const {
   const size_t words = command.arguments.size();
   // A newer server may accept more arguments than the table does.
   const bool is_read = id == RedisCommand::kGet || id == RedisCommand::kHgetall ? words == 2
-                       : id == RedisCommand::kHget                              ? words == 3
+                       : id == RedisCommand::kHget ? words == 3
                                                    : id == RedisCommand::kMget && words >= 2;
   if (!is_read) return nullptr;
   PoolCache* cache = caches_[command.session.pool].get();

@@ -10,14 +10,14 @@ namespace {
 
 /// Returns the flag of the entry with the longest prefix of `key`.
 template <class Entry>
-bool has_flag(const std::vector<Entry>& table, bool Entry::*flag, std::string_view key) {
+bool has_flag(const std::vector<Entry>& table, bool Entry::* flag, std::string_view key) {
   const Entry* entry = cluster::rule_for(table, key);
   return entry != nullptr && entry->*flag;
 }
 
 /// Returns true if has_flag() is true for any key that begins with `start`.
 template <class Entry>
-bool any_has_flag(const std::vector<Entry>& table, bool Entry::*flag, std::string_view start) {
+bool any_has_flag(const std::vector<Entry>& table, bool Entry::* flag, std::string_view start) {
   return has_flag(table, flag, start) || std::ranges::any_of(table, [&](const Entry& entry) {
            return entry.*flag && entry.prefix.starts_with(start);
          });

@@ -147,8 +147,7 @@ void InDoubtRequests::give_up(link::Backend& primary) {
     if (session != nullptr && session->has_write_after(*core_.joins.slot_of(request.pending)))
       request.bytes.clear(core_.chunks);
   }
-  settle(
-      primary, [](const InDoubtRequest&) { return Applied::kUnknown; }, 0, false);
+  settle(primary, [](const InDoubtRequest&) { return Applied::kUnknown; }, 0, false);
 }
 
 void InDoubtRequests::expire(link::Backend& primary) {

@@ -251,9 +251,8 @@ class AdmissionWorld {
   // ---- The voters, with a model of AdmissionDriver.
 
   void start_voter(size_t voter) {
-    admissions_[voter] = std::make_shared<ReplicaAdmission>([this] {
-      return cluster::Nonce{1, ++markers_};
-    });
+    admissions_[voter] =
+        std::make_shared<ReplicaAdmission>([this] { return cluster::Nonce{1, ++markers_}; });
   }
 
   ReplicaAdmission::Input input_of(size_t voter) const {

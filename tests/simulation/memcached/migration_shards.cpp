@@ -116,9 +116,8 @@ void MigrationWorld::drain(size_t node, base::Instant end) {
   if (shard == nullptr) return;
   const cluster::BackendSerial primary = shard->primary.backend;
   commit(cluster::DrainBackend{primary, true});
-  at(end, [this, primary] {
-    commit(cluster::ReadyBackend{primary, cluster::Cause::kOperator, {}});
-  });
+  at(end,
+     [this, primary] { commit(cluster::ReadyBackend{primary, cluster::Cause::kOperator, {}}); });
 }
 
 void MigrationWorld::check_replicas() {

@@ -70,9 +70,8 @@ void MigrationWorld::run() {
   const base::Duration length = has_shards_ ? 14s : 10s;
   for (uint64_t i = 0; i < planned_faults_; ++i) after(within(length), [this] { strike(); });
   if (random_.below(10) == 0) {
-    after(within(6s), [this, id = pool().migration->id] {
-      commit(cluster::CancelMigration{kPool, id});
-    });
+    after(within(6s),
+          [this, id = pool().migration->id] { commit(cluster::CancelMigration{kPool, id}); });
   }
   run_for(length + 2s);
   for (int waited = 0; pool().migration || now() < calm_at_ + 4s; ++waited) {

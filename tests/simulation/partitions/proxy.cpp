@@ -131,9 +131,8 @@ void Proxy::pump_group() {
   if (group_->leader() != id_of(node_)) {
     failover_ = nullptr;
   } else if (failover_ == nullptr) {
-    failover_ = std::make_shared<failover::Failover>([this] {
-      return cluster::Nonce{network_.scheduler.draw(), 1};
-    });
+    failover_ = std::make_shared<failover::Failover>(
+        [this] { return cluster::Nonce{network_.scheduler.draw(), 1}; });
     after({}, [this] { control_shard(); });
   }
 }

@@ -9,8 +9,7 @@ namespace acceptor = redis::acceptor;
 namespace {
 
 std::string on_one_line(std::string text) {
-  std::ranges::replace_if(
-      text, [](char c) { return c == '\r' || c == '\n'; }, ' ');
+  std::ranges::replace_if(text, [](char c) { return c == '\r' || c == '\n'; }, ' ');
   return text;
 }
 

@@ -39,9 +39,7 @@ Leader::Leader(Site& site, size_t number, const Map& older)
     : site_(site),
       scheduler_(site.scheduler),
       number_(number),
-      failover_([this] {
-        return cluster::Nonce{scheduler_.draw(), 1};
-      }),
+      failover_([this] { return cluster::Nonce{scheduler_.draw(), 1}; }),
       cut_until_(site.servers.size()) {
   is_of_older_generation_ = older != nullptr;
   map_ = older != nullptr ? older : site.map;

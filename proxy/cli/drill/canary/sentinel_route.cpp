@@ -33,9 +33,10 @@ std::vector<HandshakeStep> for_primary(std::vector<HandshakeStep> login) {
 std::optional<config::Address> address_from(std::string_view host, std::string_view port,
                                             const tls::Choice& choice) {
   const auto number = base::parse_integer<uint16_t>(port);
-  const bool is_host = !host.empty() && host.size() < 256 && std::ranges::all_of(host, [](char c) {
-    return base::is_name_character(c) || c == '.' || c == ':';
-  });
+  const bool is_host =
+      !host.empty() && host.size() < 256 &&
+      std::ranges::all_of(
+          host, [](char c) { return base::is_name_character(c) || c == '.' || c == ':'; });
   if (!is_host || !number) return std::nullopt;
   return config::Address{.host = std::string(host), .port = *number, .tls = choice};
 }

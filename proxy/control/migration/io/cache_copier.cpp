@@ -99,7 +99,7 @@ CopierResult CacheCopier::carry_out(const CopierTask& task) {
   return {};
 }
 
-void CacheCopier::for_each_node(bool NodeRole::*role,
+void CacheCopier::for_each_node(bool NodeRole::* role,
                                 const std::function<void(size_t, Node&)>& visit) {
   for (size_t index = 0; index < nodes_.size(); ++index) {
     if (nodes_[index].is_used && (role == nullptr || routes_.nodes()[index].*role))
@@ -159,7 +159,7 @@ void CacheCopier::refresh_marks() const {
 
 // --- listing and deleting ---
 
-void CacheCopier::begin_scan(bool NodeRole::*role) {
+void CacheCopier::begin_scan(bool NodeRole::* role) {
   uint64_t items = 0;
   for_each_node(
       role, [&](size_t, Node& node) { items += stat_of(node.primary().stats(), "curr_items"); });

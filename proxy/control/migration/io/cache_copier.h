@@ -40,7 +40,7 @@ class CacheCopier {
   using Keys = std::span<const std::string>;
 
   /// Visits the nodes of kConnect that have this role.
-  void for_each_node(bool MigrationRoutes::Node::*role,
+  void for_each_node(bool MigrationRoutes::Node::* role,
                      const std::function<void(size_t, Node&)>& visit);
   CopierResult connect(const CopierTask& task);
   void require_own_servers();
@@ -62,7 +62,7 @@ class CacheCopier {
   /// Passes the server's keys that `is_wanted` to `visit`, in pages, at the pool's rate.
   void list(CacheConnection& server, const std::function<bool(const std::string&)>& is_wanted,
             const std::function<void(Keys)>& visit);
-  void begin_scan(bool MigrationRoutes::Node::*role);
+  void begin_scan(bool MigrationRoutes::Node::* role);
   void sleep_until(base::Instant end) const;
 
   const MigrationSite& site_;

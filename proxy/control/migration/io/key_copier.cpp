@@ -64,7 +64,7 @@ void KeyCopier::pace(size_t keys) {
   paced_until_ = common::monotonic_now() + time_for_keys(keys, site_.pool->limits.sweep_rate);
 }
 
-void KeyCopier::scan(size_t Route::*end, bool shows_progress, const Visit& visit) {
+void KeyCopier::scan(size_t Route::* end, bool shows_progress, const Visit& visit) {
   std::vector<size_t> chosen;
   uint64_t to_scan = 0;
   for (auto& [index, node] : nodes_) {
@@ -325,7 +325,7 @@ void KeyCopier::copy_functions() {
 
 bool KeyCopier::hand_over_events(uint64_t epoch, base::Instant deadline) {
   constexpr int kMaxTries = 4;
-  const auto publish_at = [&](bool MigrationRoutes::Node::*role) {
+  const auto publish_at = [&](bool MigrationRoutes::Node::* role) {
     for (auto& [index, node] : nodes_) {
       if (node.node().*role) node.publish({.epoch = epoch, .is_in_pause = true});
     }

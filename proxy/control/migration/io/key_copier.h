@@ -80,7 +80,7 @@ class KeyCopier {
   using Visit = std::function<void(size_t node, uint32_t database, keys::Words&)>;
 
   /// Visits the keys whose route has the node at its `end`. With `shows_progress`, counts them.
-  void scan(size_t MigrationRoutes::Route::*end, bool shows_progress, const Visit& visit);
+  void scan(size_t MigrationRoutes::Route::* end, bool shows_progress, const Visit& visit);
   /// Throws if the copies at the node, or from it, have become useless.
   ServerActivity::Changes look_at(size_t node);
   /// Of a large key, it only notes the `change`.

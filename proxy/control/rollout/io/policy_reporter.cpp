@@ -65,7 +65,8 @@ void PolicyReporter::on_tick(const Tick& tick) {
       session.has_named_keys
           ? session.keys != keys_ || session.policies_epoch < std::min(awaited, adopted_epoch_)
           : awaited != 0 || cluster::is_confined(map, session) ||
-                std::ranges::any_of(keys_, [](const auto& one) { return !one.ids.empty(); }) ||
+                std::ranges::any_of(
+                    keys_, [](const auto& one) { return !one.ids.empty(); }) ||
                 has_any_named_keys_;
   if (!is_new || is_requesting_) return;
   // A voter leaves out the pools that the credential lacks, so the session may never have `keys_`.

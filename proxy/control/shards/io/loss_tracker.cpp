@@ -26,8 +26,7 @@ constexpr uint32_t kMaxInterruptions = 5;
 
 std::string lost_file_name(const cluster::Pool& pool, const cluster::Loss& loss) {
   std::string name = pool.spec.name.substr(0, 64);
-  std::ranges::replace_if(
-      name, [](char c) { return !base::is_name_character(c); }, '_');
+  std::ranges::replace_if(name, [](char c) { return !base::is_name_character(c); }, '_');
   return fmt::format("{}-{}-{}{}", name, loss.number, loss.findings.unix_seconds, kLostFileSuffix);
 }
 

@@ -10,8 +10,7 @@ namespace quorate::control {
 WorkloadMonitor::WorkloadMonitor(const WorkloadMonitorDependencies& dependencies, uv_loop_t* loop,
                                  std::function<bool()> owns_data_dir)
     : WorkloadMonitorDependencies(dependencies),
-      file_(
-          loop, [this] { return encode_workload(sum()); }, std::move(owns_data_dir)) {}
+      file_(loop, [this] { return encode_workload(sum()); }, std::move(owns_data_dir)) {}
 
 void WorkloadMonitor::set_membership(member::Membership& membership) {
   membership_ = &membership;

@@ -37,7 +37,7 @@ void change(std::vector<BackendSettings>& value) {
 void change(std::vector<OperatorSettings>& value) { value.push_back({.name = "x"}); }
 void change(std::vector<RuleSettings>& value) { value.push_back({"x", Consistency::kAll}); }
 template <class Enumeration>
-requires std::is_enum_v<Enumeration>
+  requires std::is_enum_v<Enumeration>
 void change(Enumeration& value) {
   const auto all = choices<Enumeration>();
   const auto here = std::find_if(all.begin(), all.end(),

@@ -53,7 +53,7 @@ class Draw {
     if (traits.validator != nullptr && traits.validator(target).has_value()) target.clear();
   }
   template <class Enumeration>
-  requires std::is_enum_v<Enumeration>
+    requires std::is_enum_v<Enumeration>
   void value(const KeyTraits&, Enumeration& target) {
     const auto all = choices<Enumeration>();
     target = all[random_.below(all.size())].value;

@@ -360,8 +360,7 @@ TEST_CASE("a list that is given up ends with an error and asks nobody") {
   Pool pool(3);
   Listing::Wanted wanted;
   REQUIRE(!Listing::parse(std::vector<std::string_view>{"DBSIZE"}, wanted));
-  Listing listing(
-      wanted, pool.table(), [](cluster::BackendSerial) { return true; }, 1000, 1);
+  Listing listing(wanted, pool.table(), [](cluster::BackendSerial) { return true; }, 1000, 1);
   listing.give_up();
   CHECK(listing.is_done());
   CHECK(listing.take_asked().empty());

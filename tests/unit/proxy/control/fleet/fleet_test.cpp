@@ -149,8 +149,7 @@ TEST_CASE("fleet: a reader waits for a silent voter only once, and gets no old a
   std::vector<std::string> got;
   const auto ask_at = [&](int ms) {
     answers.on_time(fleet_ms(ms));
-    return answers.ask(
-        {}, [&got](const std::string& body) { got.push_back(body); }, fleet_ms(ms));
+    return answers.ask({}, [&got](const std::string& body) { got.push_back(body); }, fleet_ms(ms));
   };
   CHECK(ask_at(0));
   CHECK(!ask_at(100));

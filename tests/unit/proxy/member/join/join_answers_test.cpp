@@ -26,8 +26,7 @@ struct TwoVoters {
     REQUIRE(cluster::apply(map, map.index + 1, change).ok());
   }
   JoinAnswer ask(const Register& question) const {
-    return answer_register(
-        question, map, [this](raft::MemberId) { return is_connected; }, "1.0.0");
+    return answer_register(question, map, [this](raft::MemberId) { return is_connected; }, "1.0.0");
   }
 };
 
