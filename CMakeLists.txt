@@ -1,15 +1,16 @@
 # quorate is built from pure libraries, which use no socket, file, clock or thread, and from a thin
 # layer that does the I/O. The simulations link without that layer, so the linker checks the split.
-cmake_minimum_required(VERSION 3.25)
-project(quorate VERSION 0.4.0 LANGUAGES C CXX)
+cmake_minimum_required(VERSION 4.4)
+project(quorate VERSION 0.4.0 LANGUAGES CXX)
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and the scan needs a further tool
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_OPTIMIZE_DEPENDENCIES ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+include(conf/cmake/compiler.cmake)
 
 option(QUORATE_LTO "link the program with link-time optimization" OFF)
 option(QUORATE_TESTS "build the tests" ON)
@@ -26,8 +27,6 @@ endif()
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual
                     -Wimplicit-fallthrough -Wundef -Wno-missing-field-initializers)
-# gcc 12 warns falsely about "text" + std::to_string(…) (gcc bug 105651).
-add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
 # All members of a cluster must compute equal results. On ARM, char is unsigned by default, and a
 # multiplication is fused with an addition, which rounds differently.
 if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)

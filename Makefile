@@ -37,8 +37,9 @@ make deps           install the packages for building, on Debian 12 or 13; deps-
 make clean          delete all build folders
 endef
 
+# `make deps` puts GCC, CMake and Node.js into the first folder if the system's are too old.
 # Debian has nutcracker and haproxy in /usr/sbin, which is only in the PATH of root.
-export PATH := $(PATH):/usr/sbin
+export PATH := $(CURDIR)/build-servers/bin:$(PATH):/usr/sbin
 # The tests need Redis 7.0. On Debian 13, `make deps-test` unpacks it there.
 test test-all check soak coverage suites: PATH := $(CURDIR)/build-servers/redis-7.0/usr/bin:$(PATH)
 PYTHON := /usr/bin/python3 -B

@@ -1,5 +1,8 @@
 # docs/internals/testing.md describes the kinds of tests.
 
+# Under clang, Debian's doctest warns of <ciso646> and of __COUNTER__.
+add_compile_options("$<$<CXX_COMPILER_ID:Clang>:-Wno-cpp;-Wno-c2y-extensions>")
+
 # Builds a program from the given sources. HEADERS names the precompiled headers (conf/cmake).
 function(quorate_test_program name)
   cmake_parse_arguments(PARSE_ARGV 1 program "" HEADERS "")

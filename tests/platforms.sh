@@ -11,6 +11,9 @@ new_debian() {
   delete_debian
   debootstrap --variant=minbase "$1" "$SYSTEM" "${DEBIAN_MIRROR:-http://deb.debian.org/debian}" > /dev/null
   cp /etc/hosts "$SYSTEM/etc"
+  # A mirror of conda-forge or npm may need this host's own CAs.
+  mkdir -p "$SYSTEM/usr/local/share"
+  cp -rL /usr/local/share/ca-certificates "$SYSTEM/usr/local/share"
 }
 
 delete_debian() { rm -rf --one-file-system "$SYSTEM"; }
@@ -34,8 +37,9 @@ as_user() {
   as_root "cd $HOME_OF_SOURCES; runuser -u user -- env ${variables[*]} bash -ec ${1@Q}"
 }
 
-# Adds a user with sudo, who has a clone with the files of this working tree.
+# Adds micromamba, and a user with sudo, who has a clone with the files of this working tree.
 add_user() {
+  install "$(command -v micromamba)" "$SYSTEM/usr/bin"
   git clone -q --no-hardlinks --no-checkout . "$SYSTEM$HOME_OF_SOURCES"
   git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -T - -c |
     tar -C "$SYSTEM$HOME_OF_SOURCES" -x
@@ -79,6 +83,7 @@ part_arm64() {
   new_debian bookworm
   add_user
   as_user ".ci/install arm64
+    PATH=\$PWD/build-servers/bin:\$PATH
     cmake --preset release --toolchain conf/cmake/arm64.cmake
     cmake --build build --target quorate unit_tests
     ctest --test-dir build --output-on-failure --no-tests=error -j $(nproc) -R ^unit/"

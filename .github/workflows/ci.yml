@@ -23,7 +23,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
-      - uses: mamba-org/setup-micromamba@v2 # for the newer servers
+      - uses: mamba-org/setup-micromamba@v2 # for GCC, CMake, Node.js and the newer servers
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none

@@ -19,6 +19,10 @@ jobs:
     steps:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends git make ca-certificates
       - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2 # for GCC and CMake
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           .ci/install compile

@@ -133,8 +133,8 @@ bool is_capability_probe(std::string_view command, std::string_view first_argume
   // StackExchange.Redis subscribes to this channel at each start.
   if (command == "subscribe") return first_argument.starts_with("__Booksleeve_");
   if (command == "client|tracking" || command == "client|caching") return false;
-  return std::ranges::count(kProbes, command) != 0 ||
-         std::ranges::count(kProbes, command.substr(0, command.find('|'))) != 0;
+  return std::ranges::contains(kProbes, command) ||
+         std::ranges::contains(kProbes, command.substr(0, command.find('|')));
 }
 
 std::optional<AcceptedRefusal> AcceptedRefusal::parse(std::string_view entry) {
@@ -152,8 +152,7 @@ std::optional<AcceptedRefusal> AcceptedRefusal::parse(std::string_view entry) {
 
 bool AcceptedRefusal::matches(RefusalReason its_reason, std::string_view its_command,
                               std::string_view key) const {
-  if (command.find('|') == std::string::npos)
-    its_command = its_command.substr(0, its_command.find('|'));
+  if (!command.contains('|')) its_command = its_command.substr(0, its_command.find('|'));
   return reason == its_reason && key.starts_with(prefix) &&
          (command.empty() || command == "*" || base::equal_ignoring_case(command, its_command));
 }

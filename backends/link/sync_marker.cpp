@@ -74,8 +74,7 @@ bool SyncMarker::is_answered_by(std::string_view reply) const {
   switch (form) {
     case SyncForm::kEcho:
       return reply.starts_with(kWordHeader) && reply.substr(kWordHeader.size()).starts_with(word());
-    case SyncForm::kUnknownCommand:
-      return reply.starts_with('-') && reply.find(word()) != std::string_view::npos;
+    case SyncForm::kUnknownCommand: return reply.starts_with('-') && reply.contains(word());
     case SyncForm::kNoop: {
       const auto header = wire::read_binary_reply_header(reply.data());
       return header.opcode == wire::BinaryOpcode::kNoop && header.opaque == opaque_of(word());

@@ -48,13 +48,12 @@ void for_each_field(std::string_view map, Visit&& visit) {
 
 /// Returns true if `error` says that CONFIG is renamed, or denied to the user.
 bool refuses_config(std::string_view error) {
-  return error.find("'config") != std::string_view::npos ||
-         error.find(kBusyThreshold) != std::string_view::npos;
+  return error.contains("'config") || error.contains(kBusyThreshold);
 }
 
 /// Returns true if `reply` says that INFO is renamed, or denied to the user.
 bool refuses_info(std::string_view reply) {
-  return reply.starts_with('-') && base::lower(reply).find("'info'") != std::string::npos;
+  return reply.starts_with('-') && base::lower(reply).contains("'info'");
 }
 
 link::ServerModule module_in(std::string_view map) {

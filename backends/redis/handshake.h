@@ -43,7 +43,7 @@ link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view
 
 /// The PING of health checks. Its unusual spelling identifies it in the output of MONITOR.
 inline constexpr std::string_view kProbe = "*1\r\n$4\r\nPing\r\n";
-static_assert(kProbe.find(wire::own_spelling("PING")) != std::string_view::npos);
+static_assert(kProbe.contains(wire::own_spelling("PING")));
 /// A health check whose request and reply each exceed an Ethernet frame. So a link that drops only
 /// large packets (a path MTU black hole) fails the check.
 std::string large_probe();

@@ -33,7 +33,7 @@ void append_write_probe(std::string& out, std::string_view key);
 
 /// Returns true if `reply` has the words with which a killed script or function ends.
 inline bool tells_of_kill(std::string_view reply) {
-  return reply.find("Script killed by user with ") != std::string_view::npos;
+  return reply.contains("Script killed by user with ");
 }
 
 /// Returns true if `replies` contain an error that shows the server to be a replica, also inside

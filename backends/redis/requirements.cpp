@@ -342,10 +342,10 @@ std::optional<std::string> read_task_trial(ServerTask task, std::span<const std:
   std::string refused;
   std::string error;  // the first
   bool may_have_other_name = false;
-  if (refuses_exec && std::ranges::count(requirements.commands, "MULTI") != 0) refused = "EXEC";
+  if (refuses_exec && std::ranges::contains(requirements.commands, "MULTI")) refused = "EXEC";
   for (size_t i = 0; i < replies.size(); ++i) {
     if (!is_refused(replies[i])) continue;
-    const bool is_about_key = error_in(replies[i]).find("key") != std::string::npos;
+    const bool is_about_key = error_in(replies[i]).contains("key");
     // A rewrite uses only the clients' keys.
     if (is_about_key && (task == ServerTask::kRewrite || task == ServerTask::kRewriteHashes))
       continue;

@@ -302,8 +302,7 @@ class KeyFlow {
 bool has_bytes_of_key(std::string_view text) {
   return text.size() >= 2 && std::ranges::all_of(text, [](unsigned char c) {
            return std::isalnum(c) != 0 ||
-                  std::string_view(":_-./{}*@#|").find(static_cast<char>(c)) !=
-                      std::string_view::npos;
+                  std::string_view(":_-./{}*@#|").contains(static_cast<char>(c));
          });
 }
 

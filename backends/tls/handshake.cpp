@@ -175,7 +175,7 @@ bool Handshake::begin() {
   const Owned<ASN1_OCTET_STRING, ASN1_OCTET_STRING_free> address(
       a2i_IPADDRESS(server_name_.c_str()));
   const bool is_named =
-      server_name_.find('\0') == std::string::npos && !server_name_.starts_with('.') &&
+      !server_name_.contains('\0') && !server_name_.starts_with('.') &&
       (address != nullptr || SSL_set_tlsext_host_name(ssl, server_name_.c_str()) == 1) &&
       (verify != Verify::kFull || SSL_set1_host(ssl, server_name_.c_str()) == 1);
   ERR_clear_error();

@@ -68,7 +68,7 @@ std::vector<OwnedX509> read_certificates(const std::string& pem, std::string_vie
 }
 
 Mistake unreadable_key(const Material& material) {
-  if (material.key.find("ENCRYPTED") == std::string::npos) {
+  if (!material.key.contains("ENCRYPTED")) {
     return {"key", "this file has no private key in PEM format (BEGIN PRIVATE KEY)"};
   }
   if (material.key_password.empty()) return {"key", "this key is encrypted: set key_password"};

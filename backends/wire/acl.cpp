@@ -142,8 +142,7 @@ std::optional<std::string> RuleReader::read_key_pattern(std::string_view rule) {
   if (!is_valid || tilde == rule.size()) {
     return "takes \"%R~\", \"%W~\" or \"%RW~\" and a pattern";
   }
-  return add_keys({std::string(rule.substr(tilde + 1)), marks.find('r') != std::string::npos,
-                   marks.find('w') != std::string::npos});
+  return add_keys({std::string(rule.substr(tilde + 1)), marks.contains('r'), marks.contains('w')});
 }
 
 std::optional<std::string> RuleReader::read_commands(std::string_view rule) {
@@ -266,7 +265,7 @@ std::optional<std::string_view> AclUser::refused_pattern(
     const size_t left = args.size() - i - 1;
     if (is_option(args[i], "GET") && left >= 1) return "GET";
     if (is_option(args[i], "BY") && left >= 1) {
-      if (args[i + 1].find('*') != std::string_view::npos) return "BY";
+      if (args[i + 1].contains('*')) return "BY";
       ++i;
     } else if (is_option(args[i], "LIMIT") && left >= 2) {
       if (!base::parse_integer<int64_t>(args[i + 1]) ||

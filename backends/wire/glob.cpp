@@ -52,7 +52,7 @@ std::string lua_element(std::string_view pattern, size_t& at) {
     const char c = static_cast<char>(byte);
     at = begin;
     std::string& set = matches_one(pattern, at, c) ? inside : outside;
-    if (c == '\0' || kMagic.find(c) != std::string_view::npos) set.push_back('%');
+    if (c == '\0' || kMagic.contains(c)) set.push_back('%');
     set.push_back(c == '\0' ? 'z' : c);
   }
   if (inside.size() == 1) return inside;

@@ -1,7 +1,11 @@
 # A toolchain file: cross-compiles for arm64 on a Debian that has run `.ci/install arm64`.
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
-set(CMAKE_C_COMPILER aarch64-linux-gnu-gcc)
-set(CMAKE_CXX_COMPILER aarch64-linux-gnu-g++)
+set(CMAKE_CXX_COMPILER clang++-22)
+set(CMAKE_CXX_COMPILER_TARGET aarch64-linux-gnu)
+set(CMAKE_LINKER_TYPE LLD)
+file(GLOB QUORATE_GCC_FOLDER ${CMAKE_CURRENT_LIST_DIR}/../../build-servers/gcc-arm64/lib/gcc/*/*)
+cmake_path(NORMAL_PATH QUORATE_GCC_FOLDER)
+set(CMAKE_CXX_FLAGS_INIT --gcc-install-dir=${QUORATE_GCC_FOLDER})
 set(PKG_CONFIG_EXECUTABLE /usr/bin/aarch64-linux-gnu-pkg-config CACHE FILEPATH "")
 set(CMAKE_CROSSCOMPILING_EMULATOR qemu-aarch64-static)

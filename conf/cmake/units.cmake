@@ -15,7 +15,10 @@ if(QUORATE_UNITS)
   add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
 endif()
 
-# A thin archive only names its objects.
+# A thin archive only names its objects. gcc-ar also reads those for link-time optimization.
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_AR)
+  set(CMAKE_AR ${CMAKE_CXX_COMPILER_AR})
+endif()
 set(CMAKE_CXX_ARCHIVE_CREATE "<CMAKE_AR> qcT <TARGET> <OBJECTS>")
 set(CMAKE_CXX_ARCHIVE_FINISH "")
 
@@ -24,10 +27,10 @@ set(CMAKE_CXX_ARCHIVE_FINISH "")
 set(PACKAGE_VERSIONS ${CMAKE_BINARY_DIR}/package_versions.txt)
 if(QUORATE_PCH)
   execute_process(OUTPUT_VARIABLE versions ERROR_QUIET COMMAND dpkg-query --show
-    clang libc6-dev linux-libc-dev libstdc++-*-dev libclang-common-*-dev libfmt-dev libssl-dev
+    clang-22 libc6-dev linux-libc-dev libstdc++-*-dev libclang-common-*-dev libfmt-dev libssl-dev
     libuv1-dev nlohmann-json3-dev)
   string(REGEX REPLACE "[^\n]*\t\n" "" versions "${versions}")  # packages that are not installed
-  file(CONFIGURE OUTPUT ${PACKAGE_VERSIONS} CONTENT "${versions}")
+  file(CONFIGURE OUTPUT ${PACKAGE_VERSIONS} CONTENT "${QUORATE_GCC_FOLDER}\n${versions}")
   if(EXISTS /var/lib/dpkg/status)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS /var/lib/dpkg/status)
   endif()

@@ -20,9 +20,14 @@ COMPILED_IN=(libcli11-dev libtomlplusplus-dev libxxhash-dev nlohmann-json3-dev)
 # Works like tar, but equal files always give equal bytes.
 stable_tar() { tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" "$@"; }
 
-# put_program FILE: the file is replaced and not overwritten, so a running proxy is not disturbed.
+# put_program FILE [RUNPATH]: the file is replaced and not overwritten, so a running proxy is not disturbed.
 put_program() {
   strip --remove-section=.comment -o "$WORK/stripped" "$PROGRAM"
+  if [[ ${2:-} ]]; then
+    patchelf --set-rpath "$2" "$WORK/stripped"
+  elif [[ $(gcc_libraries) ]]; then
+    patchelf --remove-rpath "$WORK/stripped"
+  fi
   install -D -m 755 "$WORK/stripped" "$1.new"
   mv -f "$1.new" "$1"
 }
@@ -69,27 +74,50 @@ put_service() {
 
 # Prints the paths of the libraries that the program loads, and of its loader.
 libraries() { ldd "$PROGRAM" | sed -n 's,^.* => \(/.*\) (0x.*,\1,p'; }
+# Prints libstdc++ and libgcc_s, unless they are the system's. The program needs those of its compiler.
+gcc_libraries() { libraries | grep -E '/lib(stdc\+\+|gcc_s)\.so' | grep -vE '^(/usr)?/lib' || true; }
+system_libraries() { libraries | grep -vxFf <(gcc_libraries); }
+gcc_version() { readelf -p .comment "$PROGRAM" | sed -n 's/.*GCC: (.*) //p' | sort -V | tail -n 1; }
 loader() { readelf -l "$PROGRAM" | sed -n 's/.*interpreter: \(.*\)]/\1/p'; }
+
+put_gcc_libraries() {
+  local file
+  for file in $(gcc_libraries); do
+    strip --strip-unneeded --remove-section=.comment -o "$WORK/stripped" "$file"
+    patchelf --remove-rpath "$WORK/stripped"
+    install -D -m 644 "$WORK/stripped" "$1/${file##*/}"
+  done
+}
 
 # Reads paths of libraries, and prints their Debian packages.
 to_packages() {
   xargs realpath | sed -E 's,^(/usr)?,*,' | xargs dpkg-query -S | cut -d : -f 1 | sort -u
 }
 
+GCC_LICENSE='GPL-3.0-or-later WITH GCC-exception-3.1'
+# Debian's package has the licence of every release of these libraries.
+gcc_notice() { [[ ! $(gcc_libraries) ]] || echo libstdc++6; }
+
 # license_of PACKAGE: the licence of most of its files. glibc and gcc name theirs only in prose.
 license_of() {
   case $(dpkg-query -W -f '${source:Package}' "$1") in
     glibc) echo LGPL-2.1-or-later ;;
-    gcc-*) echo GPL-3.0-or-later WITH GCC-exception-3.1 ;;
+    gcc-*) echo "$GCC_LICENSE" ;;
     *) sed -n '/^Files:/,$ { s/^License: *//; T; s/Expat/MIT/; p; q }' "/usr/share/doc/${1%:*}/copyright" | grep . ;;
   esac
 }
 
 # Prints a line for each library whose code is in the program or in a package. Tabs separate its
 # Debian package, version, architecture, source, version of the source, use and licence.
+# A library of the compiler has its own name, and the source "gcc".
 library_rows() {
-  local packages package license use
-  packages=$(libraries | to_packages)
+  local packages package license use file
+  for file in $(gcc_libraries); do
+    printf '%s\t' "$(basename "${file%.so*}")" "$(gcc_version)" "$(uname -m)" gcc "$(gcc_version)" \
+      'shared, and partly compiled in'
+    echo "$GCC_LICENSE"
+  done
+  packages=$(system_libraries | to_packages)
   for package in $packages "${COMPILED_IN[@]}"; do
     package+=:$(dpkg-query -W -f '${Architecture}\n' "$package" | grep -x -e all -e "$(dpkg --print-architecture)")
     case $package in
@@ -109,10 +137,10 @@ list_libraries() {
   cat << END
 # The libraries of quorate $VERSION
 
-The tarball and the image contain the shared libraries. The Debian package contains fmt, hiredis, spdlog and yaml-cpp, and depends on the others.
-All are Debian's builds. Single files of a library may have other licences. In the tarball and the image, share/doc/quorate/libraries has all texts.
+The tarball and the image contain the shared libraries. The Debian package contains those of gcc, fmt, hiredis, spdlog and yaml-cpp, and depends on the others.
+Those of gcc come with the compiler, and all others are Debian's builds. Single files of a library may have other licences. In the tarball and the image, share/doc/quorate/libraries has all texts.
 
-| Debian package | source | version | use | licence |
+| Debian package or library | source | version | use | licence |
 |---|---|---|---|---|
 END
   library_rows | awk -F '\t' '{ print "| " $1 " | " $4 " | " $5 " | " $6 " | " $7 " |" }'
@@ -121,15 +149,17 @@ END
 # put_notices FOLDER: the licences of the bundled libraries, and the versions of their sources.
 put_notices() {
   local packages package
-  mapfile -t packages < <(libraries | to_packages)
+  mapfile -t packages < <(system_libraries | to_packages)
   packages+=("${COMPILED_IN[@]}")
-  for package in "${packages[@]}"; do
+  for package in "${packages[@]}" $(gcc_notice); do
     install -D -m 644 "/usr/share/doc/$package/copyright" "$1/$package"
   done
   cp /usr/share/common-licenses/{Apache-2.0,GPL-2,GPL-3,LGPL-2.1} "$1"
   gzip -9n "$1"/*
   list_libraries > "$1/LIBRARIES.md"
-  echo "The libraries are Debian's, unchanged. https://snapshot.debian.org has their sources:" \
-    > "$1/SOURCES"
+  {
+    [[ ! $(gcc_libraries) ]] || echo "libstdc++ and libgcc_s are of GCC $(gcc_version): https://gcc.gnu.org/releases.html"
+    echo "These libraries are Debian's, unchanged. https://snapshot.debian.org has their sources:"
+  } > "$1/SOURCES"
   dpkg-query -W -f '${Package}: ${source:Package} ${source:Version}\n' "${packages[@]}" >> "$1/SOURCES"
 }

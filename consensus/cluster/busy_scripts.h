@@ -37,7 +37,7 @@ struct BusyScripts {
 
   bool refuses() const { return wait_until_ms == 0; }
   bool names(std::string_view pool_name, std::string_view script) const {
-    return pool == pool_name && std::ranges::count(patterns, script, &ScriptPattern::name) != 0;
+    return pool == pool_name && std::ranges::contains(patterns, script, &ScriptPattern::name);
   }
   bool operator==(const BusyScripts&) const = default;
 };

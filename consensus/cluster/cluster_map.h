@@ -169,7 +169,7 @@ struct PoolSpec {
   bool is_quorum() const { return cluster::is_quorum(consistency); }
   /// Returns true if the pool or one of its prefix rules has this consistency.
   bool has_keys_with(Consistency mode) const {
-    return consistency == mode || std::ranges::count(prefixes, mode, &PrefixRule::consistency) > 0;
+    return consistency == mode || std::ranges::contains(prefixes, mode, &PrefixRule::consistency);
   }
   bool has_redis_cluster_slots() const { return placement.hash == ring::HashKind::kRedisCluster; }
   bool operator==(const PoolSpec&) const = default;

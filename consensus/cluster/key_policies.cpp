@@ -42,7 +42,7 @@ bool KeyPolicies::is_in_near_cache_list(std::string_view key) const {
 }
 
 bool KeyPolicies::has(Feature feature) const {
-  return std::ranges::count(prefixes, feature, &ListedPrefix::feature) != 0;
+  return std::ranges::contains(prefixes, feature, &ListedPrefix::feature);
 }
 
 bool KeyPolicies::has_same_exceptions(const KeyPolicies& other) const {

@@ -57,7 +57,7 @@ bool is_distant(const Pool& pool, MemberId member) {
 }
 
 bool has_slots_to_hand_over(const ClusterMap& map, const Pool& pool, SessionId session) {
-  return std::ranges::count(pool.slots, session, &SlotRun::owner) != 0 &&
+  return std::ranges::contains(pool.slots, session, &SlotRun::owner) &&
          steps::after_handover(map, pool, session) != pool.slots;
 }
 

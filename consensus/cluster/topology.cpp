@@ -50,6 +50,7 @@ BackendView view_of(const ClusterMap& map, const Shard& shard, const PoolSpec& s
 
 std::vector<BackendView> nodes_of(const ClusterMap& map, const Pool& pool) {
   std::vector<BackendView> nodes;
+  nodes.reserve(pool.shards.size());
   for (const Shard& shard : pool.shards) nodes.push_back(view_of(map, shard, pool.spec));
   if (!pool.shards.empty()) return nodes;
   std::map<BackendSerial, const Backend*> stand_ins;
@@ -72,7 +73,7 @@ PoolView view_of(const ClusterMap& map, const Pool& pool) {
   PoolView view{pool.serial, pool.spec.name, pool.epoch, pool.spec.placement, nodes_of(map, pool)};
   if (!pool.migration) return view;
   for (BackendView& one : view.nodes) {
-    if (std::ranges::count(pool.migration->off_ring, one.node.name) != 0)
+    if (std::ranges::contains(pool.migration->off_ring, one.node.name))
       one.node.on_ring = one.refuses = false;
   }
   return view;

@@ -59,7 +59,7 @@ std::optional<std::string> refusal_for_data(const cluster::Shard& shard, const S
     return "has keys that its primary lost in a restart: " + flush;
   }
   if (server.is_replica && server.replid == primary.replid) return std::nullopt;
-  const bool is_unverified = std::ranges::count(shard.unverified, backend) > 0 ||
+  const bool is_unverified = std::ranges::contains(shard.unverified, backend) ||
                              has_own_writes(shard, primary, backend, server);
   if (known != nullptr && !is_unverified &&
       (has_data_of_shard(*known, server) ||
@@ -185,7 +185,7 @@ bool is_protected(const cluster::Shard& shard, cluster::BackendSerial backend,
   const auto is_uncounted = [&](const cluster::Rollback& one) {
     return one.to_view == server.view && one.sequence == 0;
   };
-  if (std::ranges::count(shard.rollbacks, server.view, &cluster::Rollback::to_view) != 0 &&
+  if (std::ranges::contains(shard.rollbacks, server.view, &cluster::Rollback::to_view) &&
       std::ranges::none_of(shard.rollbacks, is_uncounted)) {
     return false;
   }

@@ -97,7 +97,7 @@ std::optional<std::string> Election::refusal_of(cluster::BackendSerial backend) 
 }
 
 bool is_given_up(const cluster::Shard& shard, cluster::BackendSerial backend) {
-  return std::ranges::count(shard.given_up, backend) != 0;
+  return std::ranges::contains(shard.given_up, backend);
 }
 
 }  // namespace quorate::failover

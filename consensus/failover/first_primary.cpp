@@ -210,7 +210,7 @@ void open_shard(ShardServers& servers, Election& election) {
 }
 
 void add_unverified(cluster::Shard& shard, cluster::BackendSerial backend) {
-  if (std::ranges::count(shard.unverified, backend) == 0) shard.unverified.push_back(backend);
+  if (!std::ranges::contains(shard.unverified, backend)) shard.unverified.push_back(backend);
 }
 
 void UnverifiedServers::step(ShardServers& servers) {
@@ -220,7 +220,7 @@ void UnverifiedServers::step(ShardServers& servers) {
   std::vector<cluster::BackendSerial> unverified;
   for (const cluster::BackendSerial backend : servers.backends()) {
     const ServerState* seen = servers.seen(backend);
-    const bool was_listed = std::ranges::count(shard.unverified, backend) > 0;
+    const bool was_listed = std::ranges::contains(shard.unverified, backend);
     if (seen == nullptr || seen->is_loading) {
       if (was_listed) unverified.push_back(backend);
     } else if (seen->keys != 0 && seen->replid != primary->replid) {

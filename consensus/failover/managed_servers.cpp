@@ -66,7 +66,7 @@ bool must_refuse_writes(const cluster::Shard& shard, const cluster::ManagedServe
   // server.
   return seen.keys == 0 ||
          (has_data_of_shard(one, seen) && !is_protected(shard, one.server.backend, seen) &&
-          std::ranges::count(shard.unverified, one.server.backend) == 0);
+          !std::ranges::contains(shard.unverified, one.server.backend));
 }
 
 /// Returns false while this leader must first show that it still leads. A server whose mark is gone
@@ -177,8 +177,7 @@ void release_server(ShardServers& servers, const cluster::ManagedServer& one, Go
   // A server that has refused a write, as with a full disk, may still accept its settings. So
   // does one that was loading its data.
   const PollStatus& poll_status = servers.poll_status(backend);
-  const bool refuses = !poll_status.refusal.empty() &&
-                       poll_status.refusal.find("LOADING") == std::string::npos &&
+  const bool refuses = !poll_status.refusal.empty() && !poll_status.refusal.contains("LOADING") &&
                        poll_status.refused_action != ServerAction{WriteView{}}.index();
   if (seen == nullptr || seen->is_foreign || !seen->first_error.empty() || refuses) {
     const bool is_hopeless =

@@ -20,8 +20,8 @@ bool needs_sequence(const ShardServers& servers) {
   const cluster::Shard& shard = servers.shard();
   const cluster::PoolSpec& spec = servers.pool().spec;
   const bool has_rounds = spec.consistency == cluster::Consistency::kAll ||
-                          std::ranges::count(spec.prefixes, cluster::Consistency::kAll,
-                                             &cluster::PrefixRule::consistency) != 0;
+                          std::ranges::contains(spec.prefixes, cluster::Consistency::kAll,
+                                                &cluster::PrefixRule::consistency);
   return has_rounds && !spec.is_becoming_none && shard.mark_key && !shard.is_fencing &&
          std::ranges::any_of(shard.managed, [&](const cluster::ManagedServer& one) {
            return one.is_persistent &&

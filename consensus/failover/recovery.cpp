@@ -136,7 +136,7 @@ bool recover_shard(ShardServers& servers) {
   const cluster::Shard& shard = servers.shard();
   if (!shard.is_recovering()) return false;
   const cluster::ShardServer& chosen = shard.recovery.chosen;
-  if (std::ranges::count(servers.backends(), chosen.backend) != 0 &&
+  if (std::ranges::contains(servers.backends(), chosen.backend) &&
       !servers.poll_status(chosen.backend).miss) {
     const ServerState* seen = servers.seen(chosen.backend);
     if (seen == nullptr) return true;

@@ -91,7 +91,7 @@ void ShardController::on_poll_reply(LogicalTime request, ServerState server_stat
 
 ServerReport ShardController::report_of(const cluster::ClusterMap& map,
                                         cluster::BackendSerial backend) const {
-  if (std::ranges::count(servers_.backends(), backend) == 0) return {};
+  if (!std::ranges::contains(servers_.backends(), backend)) return {};
   ServerReport report = primary_term_.replica_sync.report_of(backend);
   const PollStatus& poll_status = servers_.poll_status(backend);
   if (auto words = primary_term_.promotion.join_refusal_of(backend)) {

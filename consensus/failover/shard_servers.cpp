@@ -433,7 +433,7 @@ LogicalTime ShardServers::command(cluster::BackendSerial backend, const ServerAc
 bool ShardServers::is_done(cluster::BackendSerial backend, LogicalTime command) const {
   const auto found = entries_.find(backend);
   return command != 0 && found != entries_.end() &&
-         std::ranges::count(found->second.done, command) > 0;
+         std::ranges::contains(found->second.done, command);
 }
 
 void ShardServers::propose(cluster::Shard next) {

@@ -260,7 +260,7 @@ cluster::Shard with_rollback(const ShardServers& servers, const DataOrder& order
   if (shard.mark_key && backend != shard.primary.backend && former != nullptr &&
       former->keys != 0 && former->run_id != shard.primary.run_id &&
       (shard.find_managed(backend) == nullptr ||
-       std::ranges::count(shard.unverified, backend) != 0)) {
+       std::ranges::contains(shard.unverified, backend))) {
     add_unverified(next, shard.primary.backend);
   }
   note_rollback(next, {shard.view, view, best.keys, has_sequence ? best.sequence : 0,

@@ -345,6 +345,7 @@ std::vector<ObserverGroup> Feed::observer_groups() const {
 
 std::vector<ObserverStatus> Feed::status() const {
   std::vector<ObserverStatus> all;
+  all.reserve(observers_.size());
   for (const auto& [id, observer] : observers_) {
     all.push_back({.connection = id,
                    .name = observer.name,

@@ -71,7 +71,7 @@ void ObserverRights::forget(ConnectionId connection) {
 bool ObserverRights::admit(ConnectionId connection, std::string& name, size_t max_observers) const {
   const auto found = restricted_.find(connection);
   if (found == restricted_.end()) return true;
-  if (name.find('/') != std::string::npos) return false;
+  if (name.contains('/')) return false;
   const std::string& credential = found->second.credential->name;
   name = cluster::qualified_name(credential, name);
   return cluster::has_room_for_credential(max_observers, restricted_.size() - 1,
@@ -84,7 +84,7 @@ std::optional<Outcome> ObserverRights::judge(ConnectionId connection, Request& r
   const auto found = restricted_.find(connection);
   if (found == restricted_.end()) return std::nullopt;
   Restricted& observer = found->second;
-  const Refused forbidden{Refused::Reason::kInvalid, kObserverRefusal};
+  Refused forbidden{Refused::Reason::kInvalid, kObserverRefusal};
   auto* change = std::get_if<cluster::Change>(&request);
   auto* open = std::get_if<cluster::OpenSession>(change);
   if (const std::optional<SessionId> noted = session_of_note(change)) {

@@ -87,8 +87,8 @@ std::optional<Operator> AccessControl::operator_of_certificate(const HttpRequest
   const auto proves = [&](const std::string& name) {
     if (name.empty()) return false;
     if (!takes_san) return certificate.common_name == name;
-    return std::ranges::count(certificate.dns_names, name) != 0 ||
-           std::ranges::count(certificate.other_names, name) != 0;
+    return std::ranges::contains(certificate.dns_names, name) ||
+           std::ranges::contains(certificate.other_names, name);
   };
   for (const std::string& name : settings_.operators) {
     if (proves(name)) return Operator{name, true};

@@ -74,12 +74,12 @@ std::optional<AuditRecord> audit_request(const HttpRequest& request, const std::
   };
   if (route == "reload") {
     for (const char* flag : {kAllowHiddenKeys, kForcePolicies}) {
-      if (request.body.find(flag) != std::string::npos) append(flag, "--");
+      if (request.body.contains(flag)) append(flag, "--");
     }
     return record;
   }
   if (!common::is_json_object(request.body)) {
-    record.is_unreadable = route != "upgrade" && request.body.find('{') != std::string::npos;
+    record.is_unreadable = route != "upgrade" && request.body.contains('{');
     return record;
   }
   const auto body = common::read_json_loosely<AuditedRequest>(request.body);

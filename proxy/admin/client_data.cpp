@@ -47,7 +47,7 @@ void hide_client_data(nlohmann::ordered_json& value) {
 }  // namespace
 
 std::string without_client_data(std::string json) {
-  const auto has = [&json](const char* start) { return json.find(start) != std::string::npos; };
+  const auto has = [&json](const char* start) { return json.contains(start); };
   if (!has(R"("keys")") && !has(R"("worst)") && !has(R"("client)")) return json;
   auto value = common::parse_untrusted_json<nlohmann::ordered_json>(json, common::kMaxJsonFields);
   if (value.is_discarded()) return "{}\n";

@@ -42,7 +42,7 @@ std::optional<base::Error> exchange(client::BlockingSocket& socket, const std::s
   if (problem) return problem;
   if (!line.starts_with("HTTP/") || line.size() < 12)
     return base::Error{.text = "this port does not speak HTTP"};
-  answer.status = std::atoi(line.substr(9, 3).c_str());
+  answer.status = static_cast<int>(std::strtol(line.substr(9, 3).c_str(), nullptr, 10));
   size_t length = 0;
   while (true) {
     line.clear();
@@ -242,7 +242,7 @@ AdminAnswer admin_get_status(const std::string& admin) {
   AdminAnswer answer = admin_get(admin, "/api/v1/status");
   if (!answer.is_ok()) return answer;
   if (reply_in<admin::StatusReply>(answer).memory.largest_clients.empty() &&
-      answer.text.find("\"client_data_hidden\"") == std::string::npos) {
+      !answer.text.contains("\"client_data_hidden\"")) {
     return answer;
   }
   AdminAnswer whole = admin_get_with_token(admin, "/api/v1/status");

@@ -12,8 +12,9 @@ namespace quorate::cli {
 
 std::vector<PoolListener> listeners_of(const admin::PoolReply& pool, bool is_here) {
   std::vector<PoolListener> listeners;
+  listeners.reserve(pool.listen.size());
   for (const std::string& address : pool.listen) {
-    listeners.push_back({address, std::ranges::count(pool.listen_tls, address) != 0});
+    listeners.push_back({address, std::ranges::contains(pool.listen_tls, address)});
   }
   if (pool.listen_tls.empty()) return listeners;
   std::ranges::stable_sort(listeners, {}, [is_here](const PoolListener& one) {

@@ -53,7 +53,7 @@ int run_upgrade(const UpgradeOptions& options, std::ostream& out, std::ostream& 
       err << "quorate: nothing was changed, because " << *why << "\n";
       return kExitFailed;
     }
-  } else if (refusal.str().find(control::kBeforeThisFile) != std::string::npos) {
+  } else if (refusal.str().contains(control::kBeforeThisFile)) {
     err << refusal.str();
     return kExitFailed;
   }

@@ -322,7 +322,7 @@ void write(JsonWriter out, const T& value) {
   } else if constexpr (HasJsonNames<T>) {
     out.set(json_name(value));
   } else if constexpr (std::is_enum_v<T>) {
-    write(out, static_cast<std::underlying_type_t<T>>(value));
+    write(out, std::to_underlying(value));
   } else if constexpr (std::same_as<T, base::Duration>) {
     write(out, value / std::chrono::milliseconds(1));
   } else if constexpr (std::floating_point<T>) {

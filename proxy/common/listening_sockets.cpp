@@ -12,7 +12,7 @@ base::Result<ListeningSocket*, std::string> ListeningSockets::open(const ListenS
   // The kernel allows an overlap with a socket that does not listen yet, and for a replacement.
   const auto is_taken = [&](const ListeningSocket& socket) {
     return std::ranges::any_of(open_, [&](const auto& entry) {
-      return socket.overlaps(entry.second) && std::ranges::count(spec.leaving, entry.first) == 0;
+      return socket.overlaps(entry.second) && !std::ranges::contains(spec.leaving, entry.first);
     });
   };
   if (auto inherited = inherited_.extract(spec.key)) {
@@ -45,6 +45,7 @@ void ListeningSockets::close(const std::string& key) {
 
 std::vector<ListeningSockets::Entry> ListeningSockets::list() const {
   std::vector<Entry> entries;
+  entries.reserve(inherited_.size());
   for (const auto& [key, socket] : inherited_)
     entries.push_back({key, socket.descriptors().front(), true});
   for (const auto& [key, socket] : open_) {

@@ -36,7 +36,7 @@ std::optional<std::string> binary(int family, std::string_view host) {
 }
 
 std::optional<std::string> binary(std::string_view host) {
-  if (host.find('\0') != std::string_view::npos) return std::nullopt;
+  if (host.contains('\0')) return std::nullopt;
   if (auto v4 = binary(AF_INET, host)) return v4;
   return binary(AF_INET6, host);
 }
@@ -122,7 +122,7 @@ Parsed parse_tcp(std::string_view text, std::string_view host, std::string_view 
 
 Parsed parse_address(std::string_view text) {
   if (text.empty()) return Failure{std::string("an address cannot be empty")};
-  if (text.find('\0') != std::string_view::npos) {
+  if (text.contains('\0')) {
     return Failure{std::string("an address cannot contain a NUL byte")};
   }
   constexpr std::string_view kUnix = "unix:";

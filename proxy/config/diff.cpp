@@ -164,8 +164,8 @@ class Comparison {
     const std::string& path = line.path;
     // The ring has shards, so a server moves keys only if its shard comes or goes with it.
     const auto lacks_shard = [](const PoolSettings& pool, const BackendSettings& server) {
-      return std::ranges::count(pool.backends, server.shard_name(), &BackendSettings::shard_name) ==
-             0;
+      return !std::ranges::contains(pool.backends, server.shard_name(),
+                                    &BackendSettings::shard_name);
     };
     const auto on_removed = [&](const BackendSettings& old) {
       add(path, "- " + description(old, before.distribution), Reload::kDrain,
@@ -189,7 +189,7 @@ class Comparison {
     const auto add_missing = [&](const char* sign, const PoolSettings& in,
                                  const PoolSettings& other) {
       for (const RuleSettings& rule : in.rules) {
-        if (std::ranges::count(other.rules, rule) != 0) continue;
+        if (std::ranges::contains(other.rules, rule)) continue;
         add(line.path, sign + description(rule), Reload::kLive, line.traits.moves_keys);
       }
     };

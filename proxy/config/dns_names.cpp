@@ -14,8 +14,7 @@ constexpr char kBeforeIp = '@';
 }  // namespace
 
 bool has_dns_name(const Address& address) {
-  return !address.is_unix() && address.host.find(':') == std::string::npos &&
-         !is_ip_address(address.host);
+  return !address.is_unix() && !address.host.contains(':') && !is_ip_address(address.host);
 }
 
 bool is_expanded(const PoolSettings& pool, const BackendSettings& entry) {

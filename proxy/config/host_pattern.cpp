@@ -15,9 +15,9 @@ namespace {
 
 /// Returns the family ('4' or '6') and then the bits as digits, so that a network is a prefix.
 std::optional<std::string> address_bits(std::string_view host) {
-  const bool v6 = host.find(':') != std::string_view::npos;
+  const bool v6 = host.contains(':');
   std::array<unsigned char, 16> bytes{};
-  if (host.find('\0') != std::string_view::npos ||
+  if (host.contains('\0') ||
       ::inet_pton(v6 ? AF_INET6 : AF_INET, std::string(host).c_str(), bytes.data()) != 1) {
     return std::nullopt;
   }

@@ -65,7 +65,7 @@ void set_stage(cluster::KeyPolicies& policies, cluster::Feature feature, const s
 
 void add_exception(cluster::KeyPolicies& policies, const cluster::ExceptionList& list,
                    const std::string& prefix) {
-  if (std::ranges::count(list.in(policies), prefix) != 0) return;
+  if (std::ranges::contains(list.in(policies), prefix)) return;
   if (list.feature)
     set_stage(policies, *list.feature, prefix, policies.of(prefix).stage(*list.feature));
   (policies.*list.prefixes).push_back(prefix);

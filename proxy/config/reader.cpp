@@ -35,7 +35,7 @@ bool is_table_name(std::string_view name) {
 /// Returns the end of the message about an unknown key, or an empty string. `known` has the keys of
 /// its table.
 std::string hint_for(const Entry& entry, std::span<const std::string_view> known, bool is_top) {
-  const auto is_known = [&](std::string_view key) { return std::ranges::count(known, key) != 0; };
+  const auto is_known = [&](std::string_view key) { return std::ranges::contains(known, key); };
   const std::string same(foreign_key(entry.key));
   if (is_known(same)) return "; quorate calls it \"" + same + "\"";
   if ((entry.key == "tls" || same == "tls") && is_known("backend_tls")) {
@@ -48,7 +48,7 @@ std::string hint_for(const Entry& entry, std::span<const std::string_view> known
   const std::string home = table_of_key(entry.key);
   if (entry.value.table() == nullptr && !home.empty()) return "; it belongs to " + home;
   const std::string near(nearest(entry.key, known));
-  if (is_top && std::ranges::count(kTables, near) != 0) {
+  if (is_top && std::ranges::contains(kTables, near)) {
     return "; did you mean [" + near +
            (near == "pool" || near == "tls" || near == "observer" ? ".NAME]?" : "]?");
   }
@@ -134,7 +134,7 @@ void SettingsReader::read_keys(const Table& table, Owner& owner, const std::stri
       const auto of_pool = keys_of<PoolSettings>();
       read_entry(entry, *std::ranges::find(of_pool, entry.key, &Key<PoolSettings>::name),
                  voters_probes_, path);
-    } else if (!kIsTop<Owner> || std::ranges::count(kTables, entry.key) == 0) {
+    } else if (!kIsTop<Owner> || !std::ranges::contains(kTables, entry.key)) {
       report_unknown<Owner>(entry, path, where);
     }
   }
@@ -245,7 +245,7 @@ std::vector<const Entry*> SettingsReader::named_tables(const Entry& entry,
     if (one.value.table() == nullptr) {
       findings_.error(
           one.key_location,
-          std::ranges::count(names, one.key) != 0
+          std::ranges::contains(names, one.key)
               ? fmt::format("{} must be inside a {}: write {}", toml_string(one.key), noun, header)
               : fmt::format("a {} is a table: write [{}.{}]", noun, entry.key, one.key));
       continue;

@@ -50,7 +50,7 @@ std::optional<std::string> folder_path(std::string_view text) {
 }
 
 std::optional<std::string> pem_path(std::string_view text) {
-  if (text.find("-----BEGIN") == std::string_view::npos) return file_path(text);
+  if (!text.contains("-----BEGIN")) return file_path(text);
   return "takes the path of a file, not its content";
 }
 
@@ -67,7 +67,7 @@ std::optional<std::string> hash_tag(std::string_view text) {
 std::optional<std::string> credential(std::string_view text) {
   constexpr size_t kLongest = 4096;
   if (text.size() > kLongest) return "must have at most 4096 bytes";
-  if (text.find('\0') != std::string_view::npos) return "cannot contain a NUL byte";
+  if (text.contains('\0')) return "cannot contain a NUL byte";
   return std::nullopt;
 }
 
@@ -151,7 +151,7 @@ constexpr auto kKeysOf<L> = std::to_array<Key<L>>({
 std::optional<std::string> certificate_name(std::string_view text) {
   constexpr size_t kLongest = 200;  // of the name in a drill's record
   if (text.size() > kLongest) return "must have at most 200 bytes";
-  if (text.find('*') != std::string_view::npos) return "takes whole names; \"*\" is no wildcard";
+  if (text.contains('*')) return "takes whole names; \"*\" is no wildcard";
   return plain_text(text);
 }
 
@@ -486,7 +486,7 @@ constexpr std::array<Foreign, 45> kForeign{{
 
 template <class Owner>
 bool has_key(std::string_view name) {
-  return std::ranges::count(keys_of<Owner>(), name, &Key<Owner>::name) != 0;
+  return std::ranges::contains(keys_of<Owner>(), name, &Key<Owner>::name);
 }
 
 }  // namespace

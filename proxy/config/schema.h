@@ -145,7 +145,7 @@ struct KeyTraits {
 template <class Owner>
 struct Key {
   std::string_view name;
-  typename FieldTypes<Owner>::Type member;  ///< determines the type of the value
+  FieldTypes<Owner>::Type member;  ///< determines the type of the value
   KeyTraits traits{};
   /// The key's name in the previous release. The reader still accepts it, and nothing prints it.
   std::string_view former_name{};

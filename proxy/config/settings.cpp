@@ -13,7 +13,7 @@ namespace quorate::config {
 
 std::string Address::text() const {
   if (is_unix()) return "unix:" + path;
-  const bool v6 = host.find(':') != std::string::npos;
+  const bool v6 = host.contains(':');
   return (v6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
 }
 
@@ -85,6 +85,7 @@ cluster::KeyId PoolSettings::mac_key_id() const {
 
 std::vector<cluster::PrefixRule> PoolSettings::prefix_rules() const {
   std::vector<cluster::PrefixRule> sorted;
+  sorted.reserve(rules.size());
   for (const RuleSettings& rule : rules)
     sorted.push_back({rule.prefix, rule.consistency, rule.pool});
   cluster::sort_by_prefix(sorted);

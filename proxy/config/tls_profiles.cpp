@@ -71,8 +71,7 @@ class ProfileMaker {
     const auto key = is_joined ? certificate : read_pem("key", settings_.key);
     const auto ca = read_pem("ca", settings_.ca);
     if (!certificate || !key || !ca) return std::nullopt;
-    if (is_joined && !key->content.empty() &&
-        key->content.find("PRIVATE KEY-----") == std::string::npos) {
+    if (is_joined && !key->content.empty() && !key->content.contains("PRIVATE KEY-----")) {
       table_.error("certificate", "certificate: needs a \"key\"; this file has none");
       return std::nullopt;
     }

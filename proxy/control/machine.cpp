@@ -20,7 +20,7 @@ std::vector<std::string> split_at(const std::string& text, char separator) {
 }
 
 bool lists(const std::string& comma_separated, std::string_view controller) {
-  return std::ranges::count(split_at(comma_separated, ','), controller) > 0;
+  return std::ranges::contains(split_at(comma_separated, ','), controller);
 }
 
 /// Returns nothing for "max", for -1 and for an empty file, which all mean "no limit".

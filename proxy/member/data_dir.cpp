@@ -46,7 +46,7 @@ constexpr const char* kFoundersFile = "founders";  ///< a line "NAME DISK-ID" fo
 storage::Status remove_if_present(storage::Directory& directory, const std::string& name) {
   const auto names = directory.list();
   if (!names) return base::Failure{names.error()};
-  if (std::ranges::count(names.value(), name) == 0) return storage::Done{};
+  if (!std::ranges::contains(names.value(), name)) return storage::Done{};
   const storage::Status done = directory.remove(name);
   return done ? directory.sync() : done;
 }

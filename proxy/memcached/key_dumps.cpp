@@ -28,7 +28,7 @@ bool lists_hidden_key(const relay::PoolPlan& pool, std::string_view line) {
 
 /// Returns false if the whole `lines` need no change. Otherwise sets `rest` to the visible lines.
 bool remove_hidden_lines(const relay::PoolPlan& pool, std::string_view lines, std::string& rest) {
-  if (lines.find("~q") == std::string_view::npos) return false;
+  if (!lines.contains("~q")) return false;
   rest.clear();
   while (!lines.empty()) {
     const std::string_view line = lines.substr(0, std::min(lines.find('\n'), lines.size() - 1) + 1);

@@ -83,7 +83,7 @@ bool Authenticator::find_credential() {
     if (credential_ != nullptr && credential->name != credential_->name) continue;
     std::vector<std::string> proved;
     for (const std::string& secret : credential->secrets) {
-      if (std::ranges::count(proved_secrets_, secret) != 0 ||
+      if (std::ranges::contains(proved_secrets_, secret) ||
           is_offered(proof(secret, Side::kDialer))) {
         proved.push_back(secret);
       }

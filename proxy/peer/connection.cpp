@@ -227,8 +227,7 @@ std::optional<std::string> Connection::problem_with(const Hello& remote) const {
   if (peer_is_restricted() && raft::number(remote.member) != 0) {
     return "claims to be a member, but offers only observer_secret";
   }
-  if (peer_is_restricted() && remote.name.find('/') != std::string::npos)
-    return "has a \"/\" in its name";
+  if (peer_is_restricted() && remote.name.contains('/')) return "has a \"/\" in its name";
   if (local_.refusal) return local_.refusal(remote);
   return std::nullopt;
 }

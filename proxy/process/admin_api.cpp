@@ -99,7 +99,7 @@ struct Call : AdminParts {
 void readyz(const Call& call) {
   const Readiness readiness = call.pages.readiness();
   std::string body;
-  if (call.request.query.find("verbose") != std::string::npos) {
+  if (call.request.query.contains("verbose")) {
     for (const std::string& line : readiness.lines) body.append(line).append("\n");
   }
   body.append(readiness.ready ? "ready\n" : "not ready\n");
@@ -131,8 +131,7 @@ void timeline(const Call& call) {
 }
 
 void metrics_route(const Call& call) {
-  call.pages.metrics(call.request.query.find("full") != std::string::npos,
-                     call.send_as(kPrometheus));
+  call.pages.metrics(call.request.query.contains("full"), call.send_as(kPrometheus));
 }
 
 void status_route(const Call& call) {
@@ -192,9 +191,7 @@ void orphans(const Call& call) {
 }
 
 void reload(const Call& call) {
-  const auto has = [&](const char* word) {
-    return call.request.body.find(word) != std::string::npos;
-  };
+  const auto has = [&](const char* word) { return call.request.body.contains(word); };
   const admin::ReloadRequest request{.is_dry_run = call.request.path.ends_with("/check"),
                                      .allows_hidden_keys = has(admin::kAllowHiddenKeys),
                                      .force = has(admin::kForcePolicies),

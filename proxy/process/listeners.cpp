@@ -16,7 +16,7 @@ namespace quorate::process {
 namespace {
 
 bool has_socket(const std::vector<Listeners::Bound>& list, const std::string& key) {
-  return std::ranges::count(list, key, &Listeners::Bound::key) != 0;
+  return std::ranges::contains(list, key, &Listeners::Bound::key);
 }
 
 /// Unfinished handshakes may take at most half of the descriptors, and not the last eighth.
@@ -85,7 +85,7 @@ base::Result<common::ResolvedHosts, std::string> resolve_new_sockets(
   common::ResolvedHosts hosts;
   for (const auto& [pool, address, spec, is_sentinel_port] : wanted) {
     const bool is_new =
-        std::ranges::count(known, spec.key, &common::ListeningSockets::Entry::key) == 0;
+        !std::ranges::contains(known, spec.key, &common::ListeningSockets::Entry::key);
     if (!is_new || address->is_unix()) continue;
     const auto host = common::resolve_host(spec);
     if (!host) {

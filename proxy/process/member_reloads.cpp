@@ -56,8 +56,8 @@ void MemberReloads::on_answer(const std::string& name, const std::string& text,
     changes_of_[name] = answer.value().changes;
     for (std::string line : answer.value().changes) {
       if (base::tells_of(line, base::ErrorKind::kNeedsNewProcess))
-        line = "proxy " + name + ": " + line;
-      if (std::ranges::count(reply_.changes, line) == 0) reply_.changes.push_back(line);
+        line.insert(0, "proxy " + name + ": ");
+      if (!std::ranges::contains(reply_.changes, line)) reply_.changes.push_back(line);
     }
   }
   if (awaited_.empty()) end();
@@ -67,7 +67,7 @@ void MemberReloads::end() {
   // The hash covers the file, but not the secrets that it names.
   for (const std::string& line : reply_.changes) {
     for (const auto& [name, changes] : changes_of_) {
-      if (!line.ends_with("(secret)") || std::ranges::count(changes, line) != 0) continue;
+      if (!line.ends_with("(secret)") || std::ranges::contains(changes, line)) continue;
       reply_.silent_members.push_back("proxy " + name + " keeps its " +
                                       line.substr(0, line.find(": ")) +
                                       ": check that its host has the new secret");

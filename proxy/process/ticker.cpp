@@ -45,7 +45,7 @@ void Ticker::on_reports(const std::vector<relay::WorkerReport>& reports) {
 void Ticker::on_link_events(const std::vector<relay::LinkEvent>& events) {
   // The voter may have fallen silent together with the server, so the next report is too late.
   const bool is_late =
-      std::ranges::count(events, relay::LinkEvent::Kind::kLate, &relay::LinkEvent::kind) != 0;
+      std::ranges::contains(events, relay::LinkEvent::Kind::kLate, &relay::LinkEvent::kind);
   if (is_late) on_traffic();
   const base::Instant now = common::monotonic_now();
   if (now >= std::exchange(errors_last_until_, now + kHurryTime) || interval_ == kIdleTick) hurry();

@@ -209,8 +209,7 @@ Stop LargeCommands::try_to_split(Session& session, const session::LargeInput& la
     return std::nullopt;
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   const bool has_own_keys = relay::has_reserved_keys(pool);
-  if (has_own_keys && raw.find(cluster::kReservedKeyPrefix) != std::string_view::npos)
-    return std::nullopt;
+  if (has_own_keys && raw.contains(cluster::kReservedKeyPrefix)) return std::nullopt;
   const wire::Route route = wire::route_of(spec->id);
   const uint32_t step = route.to == RouteClass::kSplitSet ? 2 : 1;
   if (large.arguments <= step || (large.arguments - 1) % step != 0) return std::nullopt;

@@ -89,7 +89,7 @@ bool ShardRetries::on_executed(Session& session, link::Link& link, std::string_v
   // A server that has refused a script like the probe, and no queued command, has run nothing that
   // writes. Any other error, such as -OOM, may come from a server that has just become writable.
   if (link.redis.probed_script != link.popped() || !refuses_for_now(link.redis.probe_error) ||
-      std::ranges::count(link::inner_errors(reply), link.redis.probe_error) == 0) {
+      !std::ranges::contains(link::inner_errors(reply), link.redis.probe_error)) {
     return false;
   }
   link.redis.follows_redirects = true;

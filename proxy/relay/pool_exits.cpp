@@ -104,7 +104,7 @@ bool PoolExits::is_named_by_rule(cluster::PoolId pool) const {
   return std::ranges::any_of(exits_, [&](const auto& other) {
     const auto& rules = core_.pools[other.first].plan->prefixes;
     return other.first != pool && !other.second.is_finished &&
-           std::ranges::count(rules, pool, &PrefixPlan::target_pool) != 0;
+           std::ranges::contains(rules, pool, &PrefixPlan::target_pool);
   });
 }
 

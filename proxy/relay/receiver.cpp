@@ -20,7 +20,7 @@ bool Receivers::offer_push(link::Link& link, const link::ReplyPiece& piece) cons
 }
 
 void Receivers::call_after_event(Receiver& receiver) {
-  if (std::ranges::count(after_event_, &receiver) == 0) after_event_.push_back(&receiver);
+  if (!std::ranges::contains(after_event_, &receiver)) after_event_.push_back(&receiver);
   turn_.set_ready_work(true);
 }
 

@@ -160,7 +160,7 @@ bool OwnEvents::is_own(const KeyspaceEvent& event) {
   constexpr auto kNames =
       std::to_array<std::string_view>({"set", "overwritten", "hset", "hexpire", "keymiss"});
   if (key_ != event.key) key_.reset();  // a client's script can forge a marker that has no end
-  return key_ && std::ranges::count(kNames, event.name) != 0;
+  return key_ && std::ranges::contains(kNames, event.name);
 }
 
 }  // namespace quorate::redis

@@ -24,7 +24,7 @@ inline bool makes_events(std::string_view flags) {
   return flags.find_first_of("KESTIV") != std::string_view::npos;
 }
 inline bool makes_miss_events(std::string_view flags) {
-  return makes_events(flags) && flags.find('m') != std::string_view::npos;
+  return makes_events(flags) && flags.contains('m');
 }
 
 /// Also returns true for the channels of the events about fields, which Redis has from 8.8 on.

@@ -38,8 +38,8 @@ bool is_of_search(ModuleCall call) {
 
 /// Redis 6 has no flag for the commands of modules.
 bool is_of_module(const wire::CommandSpec& spec) {
-  return spec.id == wire::RedisCommand::kUnknown && (spec.flags.has(wire::CommandFlag::kModule) ||
-                                                     spec.name.find('.') != std::string_view::npos);
+  return spec.id == wire::RedisCommand::kUnknown &&
+         (spec.flags.has(wire::CommandFlag::kModule) || spec.name.contains('.'));
 }
 
 /// Returns true if each server has the same answer, or if all servers get the command.

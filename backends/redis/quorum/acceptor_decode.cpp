@@ -39,9 +39,7 @@ Nack nack_of(std::string_view error) {
   return Nack::kNone;
 }
 
-bool is_type(char letter) {
-  return std::string_view("-slezhx").find(letter) != std::string_view::npos;
-}
+bool is_type(char letter) { return std::string_view("-slezhx").contains(letter); }
 
 Answer broken() { return {}; }
 

@@ -235,7 +235,7 @@ bool Writes::has_room_for(const Target& target) const {
   return empty() ||
          (list_.writes.size() < kMax && size_ < kMaxBytes && pool_ == target.pool &&
           list_.incarnation == target.incarnation &&
-          std::ranges::count(list_.writes, hash_of_key(target.key), &BatchedWrite::key_hash) == 0);
+          !std::ranges::contains(list_.writes, hash_of_key(target.key), &BatchedWrite::key_hash));
 }
 
 void Writes::add(const Request& request, Kind kind, uint64_t id) {

@@ -35,8 +35,7 @@ bool has_stable_reply(RedisCommand id) {
 /// The messages of a script that this guess misses are published all the same.
 bool seems_to_publish(std::string_view body) {
   const std::string text = base::lower(body);
-  return text.find("publish',") != std::string::npos ||
-         text.find("publish\",") != std::string::npos;
+  return text.contains("publish',") || text.contains("publish\",");
 }
 
 bool may_script_join(const QuorumCommand& script) {

@@ -31,7 +31,7 @@ constexpr std::string_view kBeforeLatched =
 }  // namespace
 
 bool LatchedScript::has_latch(std::span<const std::string_view> keys) {
-  return keys.size() > 1 && keys.back().find("redisson_unlock_latch:") != std::string_view::npos;
+  return keys.size() > 1 && keys.back().contains("redisson_unlock_latch:");
 }
 
 std::optional<std::string> LatchedScript::assign(std::string_view body,

@@ -23,12 +23,7 @@ constexpr size_t kCasAt = 16;
 
 template <class Integer>
 Integer to_big_endian(Integer value) {
-  if constexpr (std::endian::native == std::endian::little) {
-    if constexpr (sizeof(Integer) == 2) value = __builtin_bswap16(value);
-    if constexpr (sizeof(Integer) == 4) value = __builtin_bswap32(value);
-    if constexpr (sizeof(Integer) == 8) value = __builtin_bswap64(value);
-  }
-  return value;
+  return std::endian::native == std::endian::little ? std::byteswap(value) : value;
 }
 
 template <class Integer>

@@ -99,7 +99,7 @@ bool read_unusual_unsigned(std::string_view word, uint64_t& value, bool& plain) 
   if (!digits.found || digits.overflow) return false;
   value = digits.negative ? 0 - digits.magnitude : digits.magnitude;
   // The server looks for a '-' anywhere in the word, and only if the number has its top bit set.
-  if (static_cast<int64_t>(value) < 0 && word.find('-') != std::string_view::npos) return false;
+  if (static_cast<int64_t>(value) < 0 && word.contains('-')) return false;
   if (!is_shortest(word, value)) plain = false;
   return true;
 }

@@ -22,7 +22,7 @@ inline const char* find_blank(const char* begin, const char* p, const char* end)
   uint64_t word;
   while (end - p >= 8) {
     std::memcpy(&word, p, sizeof(word));
-    if constexpr (std::endian::native == std::endian::big) word = __builtin_bswap64(word);
+    if constexpr (std::endian::native == std::endian::big) word = std::byteswap(word);
     // The test is exact for the lowest matching byte, and only that byte is used.
     const uint64_t found = (word - kOnes * 0x21) & ~word & kHighs;
     if (found != 0) return p + (std::countr_zero(found) >> 3);
@@ -30,7 +30,7 @@ inline const char* find_blank(const char* begin, const char* p, const char* end)
   }
   if (end - begin >= 8 && p < end) [[likely]] {
     std::memcpy(&word, end - 8, sizeof(word));
-    if constexpr (std::endian::native == std::endian::big) word = __builtin_bswap64(word);
+    if constexpr (std::endian::native == std::endian::big) word = std::byteswap(word);
     word >>= 8 * (8 - (end - p));  // the zeros that are shifted in mark the end
     const uint64_t found = (word - kOnes * 0x21) & ~word & kHighs;
     return p + (std::countr_zero(found) >> 3);

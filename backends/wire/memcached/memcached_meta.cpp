@@ -169,7 +169,7 @@ Flags read_flags(size_t first, TextRequest& request) {
 /// Returns the error for a bad combination of valid flags, or "". The server checks this last.
 std::string_view check_together(const TextRequest& request, const Flags& flags) {
   const auto is_none_of = [&flags](std::string_view modes) {
-    return flags.mode != 0 && modes.find(flags.mode) == std::string_view::npos;
+    return flags.mode != 0 && !modes.contains(flags.mode);
   };
   if (request.verb == TextVerb::kMetaSet && is_none_of("EAPRS")) {
     return "CLIENT_ERROR invalid mode for ms M token";
@@ -196,7 +196,7 @@ std::string_view check_flags(size_t first, Flags& flags, TextRequest& request) {
   return error.empty() ? rest : error;
 }
 
-bool has_line_feed(std::string_view key) { return key.find('\n') != std::string_view::npos; }
+bool has_line_feed(std::string_view key) { return key.contains('\n'); }
 
 /// Refuses an ms line whose data block the server would not drop.
 MemcachedStatus refuse_meta_set(const LineReader& line, std::string_view answer,

@@ -98,7 +98,7 @@ std::optional<std::string> adopt_shards(ClusterMap& map, Pool& pool,
     }
     const Shard& shard = *shard_of(map, *backend);
     const bool may_take_over =
-        shard.is_provisional && std::ranges::count(shard.unverified, backend->serial) > 0;
+        shard.is_provisional && std::ranges::contains(shard.unverified, backend->serial);
     if (is_redis && shard.is_open() && !may_take_over) return has_begun(*backend);
     for (const Backend* other : servers_of(map, pool, shard)) {
       const bool is_silent = other->state == BackendState::kEjected || other->run_id.empty();
@@ -145,7 +145,7 @@ std::optional<std::string> adopt_slots(ClusterMap& map, Pool& pool,
     backend->spec.name = mark.origin.part;
     highest = std::max(highest, mark.fence);
   }
-  if (auto problem = steps::placement_problem(map, pool)) return *problem;
+  if (auto problem = steps::placement_problem(map, pool)) return problem;
   if (map.cluster_version >= 4) {
     // An empty server may have this pool's mark already, which must not be ahead of the new slots.
     for (const SlotRun& run : pool.slots) highest = std::max(highest, run.configuration);
@@ -164,7 +164,7 @@ std::optional<std::string> adopt_slots(ClusterMap& map, Pool& pool,
   steps::renew_sessions(map, highest + kConfigurationMargin);
   const Origin origin = found_at(*adopted.front());
   for (auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || std::ranges::count(adopted, &backend) > 0) continue;
+    if (backend.pool != pool.serial || std::ranges::contains(adopted, &backend)) continue;
     // This server is empty or away, so it gets its slots by a resync.
     steps::empty_places_of(pool, serial);
     steps::forget_former(pool, serial);

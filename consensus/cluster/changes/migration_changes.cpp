@@ -24,7 +24,7 @@ std::vector<Backend*> backends_of_node(ClusterMap& map, PoolSerial pool, const s
 std::vector<std::string> holders_only_in(const MigrationRing& ring, const MigrationRing& without) {
   std::vector<std::string> names;
   for (const MigrationNode& node : ring.nodes) {
-    if (std::ranges::count(without.nodes, node.holder, &MigrationNode::holder) == 0)
+    if (!std::ranges::contains(without.nodes, node.holder, &MigrationNode::holder))
       names.push_back(node.holder);
   }
   return names;
@@ -145,7 +145,7 @@ Verdict check_servers(const ClusterMap& map, const Pool& pool, const SetMigratio
 void record_lost_nodes(const ClusterMap& map, Pool& pool, const std::vector<std::string>& nodes) {
   Migration& migration = *pool.migration;
   for (const std::string& node : nodes) {
-    if (std::ranges::count(migration.lost_nodes, node) != 0) continue;
+    if (std::ranges::contains(migration.lost_nodes, node)) continue;
     migration.lost_nodes.push_back(node);
     const Backend& server = *server_of_node(map, pool, node);
     const Shard* shard = shard_of(map, server);
@@ -299,14 +299,14 @@ Verdict check(const ClusterMap& map, const BeginMigration& change) {
   if (change.from.nodes.empty()) return refuse(RefusalKind::kInvalid, "no backend is on the ring");
   if (const ring::PlacementSpec& next = change.ring.placement;
       !next.shards_all_keys() &&
-      std::ranges::count(change.ring.nodes, next.default_shard, &MigrationNode::name) == 0) {
+      !std::ranges::contains(change.ring.nodes, next.default_shard, &MigrationNode::name)) {
     return refuse(RefusalKind::kInvalid,
                   "the default shard is not on the ring: make it ready first, or remove it");
   }
   for (const MigrationNode& node : change.ring.nodes) {
     if (node.holder == node.name) continue;
     if (server_of_node(map, pool, node.holder) != nullptr ||
-        std::ranges::count(change.from.nodes, node.name, &MigrationNode::name) == 0) {
+        !std::ranges::contains(change.from.nodes, node.name, &MigrationNode::name)) {
       return refuse(RefusalKind::kInvalid, "only a new server can replace a node of the ring");
     }
   }
@@ -314,7 +314,7 @@ Verdict check(const ClusterMap& map, const BeginMigration& change) {
   for (const BackendSpec& spec : change.added) {
     if (Verdict refusal = check(after, AddBackend{change.pool, spec})) return refusal;
     if (server_of_node(map, pool, shard_name_of(spec)) != nullptr ||
-        std::ranges::count(change.ring.nodes, shard_name_of(spec), &MigrationNode::holder) == 0) {
+        !std::ranges::contains(change.ring.nodes, shard_name_of(spec), &MigrationNode::holder)) {
       return refuse(RefusalKind::kInvalid, spec.name + " is not a new node of the ring");
     }
     carry_out(after, AddBackend{change.pool, spec});

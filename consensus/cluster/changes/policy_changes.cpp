@@ -22,9 +22,7 @@ int stage_number(const KeyPolicies& policies, const ListedPrefix& wanted) {
   return 0;
 }
 
-bool has_key_id(const std::vector<KeyId>& ids, KeyId id) {
-  return std::ranges::count(ids, id) != 0;
-}
+bool has_key_id(const std::vector<KeyId>& ids, KeyId id) { return std::ranges::contains(ids, id); }
 
 /// Returns the names of the first sessions that the pool awaits and that match, or "".
 template <class Matches>
@@ -228,7 +226,7 @@ std::optional<std::string> problem_with(const KeyPolicies& policies) {
 Verdict advise_on_rules(const ClusterMap& map, const Pool& pool, const PoolSpec& spec) {
   for (const PrefixRule& rule : spec.prefixes) {
     const Pool* target = map.find_pool(rule.pool);
-    if (target == nullptr || std::ranges::count(pool.spec.prefixes, rule) != 0) continue;
+    if (target == nullptr || std::ranges::contains(pool.spec.prefixes, rule)) continue;
     for (const std::string& prefix : boundaries(pool.spec.policies, target->spec.policies)) {
       const std::string& key = prefix.starts_with(rule.prefix) ? prefix : rule.prefix;
       if (rule_for(spec.prefixes, key) != &rule || !pool.spec.policies.of(key).encrypts() ||

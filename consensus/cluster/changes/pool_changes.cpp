@@ -225,7 +225,7 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
   for (auto& [other, holder] : map.pools) {
     // A proxy with the old prefix rules writes to the servers of the pools that they name.
     if (change.spec.prefixes != before.prefixes &&
-        std::ranges::count(before.prefixes, holder.spec.name, &PrefixRule::pool) > 0) {
+        std::ranges::contains(before.prefixes, holder.spec.name, &PrefixRule::pool)) {
       raise_fences(holder);
     }
   }

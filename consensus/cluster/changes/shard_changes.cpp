@@ -68,7 +68,7 @@ void note_in_sync_set(const Shard& before, Shard& next) {
     const BackendSerial backend = one.server.backend;
     if (before.is_in_sync_set(backend) && !next.is_in_sync_set(backend))
       one.in_sync_until = before.view;
-    if (is_new_term && std::ranges::count(before.given_up, backend) != 0) one.in_sync_until = 0;
+    if (is_new_term && std::ranges::contains(before.given_up, backend)) one.in_sync_until = 0;
   }
   if (is_new_term) next.given_up.clear();
 }
@@ -83,7 +83,7 @@ uint32_t min_copies_of(const ClusterMap& map, const Pool& pool, const Shard& sha
   // A third server counts once it has been in sync beside the two others. So it stops no write of a
   // pair while it is filled, and neither does the replacement of one of the pair's servers.
   const auto staying = std::ranges::count_if(servers, [&](const Backend* one) {
-    return std::ranges::count(servers, one->serial, &Backend::replaces) == 0;
+    return !std::ranges::contains(servers, one->serial, &Backend::replaces);
   });
   const bool has_three = staying >= 3 && (shard.is_new || shard.copies_in_sync() >= 3);
   return has_three || (shard.min_copies > 1 && servers.size() >= 3) ? 2 : 1;

@@ -36,7 +36,7 @@ bool has_one_of(std::string_view key, const Prefixes& prefixes) {
 bool is_cache_command(const CommandUse& use) {
   constexpr auto kNames = std::to_array<std::string_view>(
       {"get", "mget", "getex", "set", "setex", "psetex", "mset", "gets", "gat", "add", "mg", "ms"});
-  return std::ranges::count(kNames, use.command) != 0;
+  return std::ranges::contains(kNames, use.command);
 }
 
 /// Returns true for the commands of caches, sessions and counters, and false for those of queues.
@@ -171,7 +171,7 @@ class Advisor {
         verdict.works = one.needs_any(relay::need::kGuessed) ? kUnknown : kNo;
       verdict.conflicts.push_back(conflict_text(one, now_ms_));
       std::string name = control::command_text(one.command);
-      if (std::ranges::count(verdict.commands, name) == 0)
+      if (!std::ranges::contains(verdict.commands, name))
         verdict.commands.push_back(std::move(name));
     }
     return verdict;
@@ -366,7 +366,7 @@ class Advisor {
     Prefixes tops;
     for (const CommandUse& use : keyed_) {
       const auto prefixes = control::natural_prefixes(use.keys.view());
-      if (prefixes.empty() || std::ranges::count(caches, use.keys.prefix) == 0) continue;
+      if (prefixes.empty() || !std::ranges::contains(caches, use.keys.prefix)) continue;
       const bool compresses_hash =
           kind == ListKind::kCompression && !has_search_ && use.command.starts_with('h');
       if (kind == ListKind::kEncryption || is_cache_command(use) || compresses_hash)

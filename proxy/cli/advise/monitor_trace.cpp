@@ -131,7 +131,7 @@ wire::CommandSpec MonitorTrace::guess_spec(const wire::CommandLookup& lookup,
     spec = *wire::find_command(guessed_name_.starts_with('h') ? "hdel" : "append");
   spec.id = wire::RedisCommand::kUnknown;
   spec.name = guessed_name_;
-  if (guessed_name_.find('.') != std::string::npos) spec.flags.add(wire::CommandFlag::kModule);
+  if (guessed_name_.contains('.')) spec.flags.add(wire::CommandFlag::kModule);
   return spec;
 }
 

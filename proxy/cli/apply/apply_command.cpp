@@ -324,7 +324,7 @@ class Applier {
       const auto rewrites = [&](const ApplyStep& step) {
         return step.request.action == control::kReencryptAction && step.request.pool == pool.name;
       };
-      const bool is_first = std::ranges::count(plan_.steps.front().rewrites_first, pool.name) != 0;
+      const bool is_first = std::ranges::contains(plan_.steps.front().rewrites_first, pool.name);
       if (!is_first && std::ranges::none_of(plan_.steps, rewrites)) continue;
       const bool waits = !is_first && reload_changes_login(pool.name);
       if (waits && !is_reloaded)
@@ -465,7 +465,7 @@ class Applier {
     ++done_;
     if (const int problem = check_members(reply.value().refusing_members)) return problem;
     for (const std::string& name : sides_.context.reloaded_members) {
-      if (std::ranges::count(reply.value().other_members, name) == 0)
+      if (!std::ranges::contains(reply.value().other_members, name))
         return refuse("proxy " + name + " has not answered, and may not have reloaded");
     }
     if (sides_.context.is_alone) return plan_rest();

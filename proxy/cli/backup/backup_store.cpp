@@ -95,7 +95,7 @@ void BackupStore::remove(const std::string& name) {
   try {
     rclone({"deletefile", "--", stored_path(name)});
   } catch (const Error&) {
-    if (std::ranges::count(list(), name) != 0) throw;
+    if (std::ranges::contains(list(), name)) throw;
   }
 }
 

@@ -46,7 +46,7 @@ Endpoint source_of(const Options& options) {
     if (!address) throw Error(address.error(), kExitUsage);
     source.address = address.value();
   } else {
-    const bool is_url = options.source.find("://") != std::string::npos;
+    const bool is_url = options.source.contains("://");
     const auto parsed = canaries::parse_endpoint_url((is_url ? "" : "redis://") + options.source);
     if (!parsed) throw Error(parsed.error(), kExitUsage);
     const canaries::EndpointUrl& url = parsed.value();
@@ -113,7 +113,7 @@ class EnterKey {
     const bool may_read = foreground < 0 || foreground == ::getpgrp();
     const ssize_t count = may_read ? ::read(STDIN_FILENO, typed.data(), typed.size()) : 0;
     if (count <= 0) input_.fd = -1;
-    return std::ranges::count(typed, '\n') != 0;
+    return std::ranges::contains(typed, '\n');
   }
 
  private:

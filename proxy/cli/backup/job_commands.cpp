@@ -45,7 +45,7 @@ void delete_old_backups(const Options& options, const std::string& pool, const B
                         std::optional<std::string> why, BackupStore& store, std::ostream& out) {
   constexpr int64_t kDayMs = int64_t{24} * 3600 * 1000;
   std::vector<std::string> files = store.list();
-  if (std::ranges::count(files, verified.text()) == 0)
+  if (!std::ranges::contains(files, verified.text()))
     throw Error(options.store + " does not list " + verified.text());
   const RetentionPlan plan = plan_retention(
       files, verified, {options.keep, options.allows_shrinking}, backup_time(unix_ms() - kDayMs));
@@ -101,7 +101,7 @@ int run_restore_job(const Options& given, std::ostream& out, std::ostream& err) 
   return run.attempt([&] {
     BackupStore store(run);
     const std::vector<std::string> files = store.list();
-    if (std::ranges::count(files, given.file) == 0) {
+    if (!std::ranges::contains(files, given.file)) {
       // The newest backup is no safe choice: it may come from after the loss.
       throw Error(
           (given.file.empty() ? "name a backup with restore.file" : "there is no " + given.file) +

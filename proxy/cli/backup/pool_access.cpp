@@ -73,9 +73,9 @@ config::Address listener_of(const admin::PoolReply& pool, const std::string& adm
 }
 
 bool is_primary(const admin::PoolReply& pool, const admin::BackendReply& backend) {
-  if (pool.discovery) return std::ranges::count(pool.discovery->primaries, backend.address) != 0;
+  if (pool.discovery) return std::ranges::contains(pool.discovery->primaries, backend.address);
   if (pool.shards.empty()) return !pool.replication && !backend.spare && !backend.off_ring;
-  return std::ranges::count(pool.shards, backend.address, &admin::ShardReply::primary) != 0;
+  return std::ranges::contains(pool.shards, backend.address, &admin::ShardReply::primary);
 }
 
 PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
@@ -137,8 +137,8 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
     if (one.replication) access.quorum_pools.insert(one.name);
     if (one.settings.consistency == cluster::Consistency::kByzantine)
       access.byzantine_pools.insert(one.name);
-    const bool gets_keys = &one == &pool || std::ranges::count(pool.prefixes, one.name,
-                                                               &admin::PrefixReply::pool) != 0;
+    const bool gets_keys =
+        &one == &pool || std::ranges::contains(pool.prefixes, one.name, &admin::PrefixReply::pool);
     if (gets_keys && one.protocol == cluster::Protocol::kRedis && one.settings.are_agreed() &&
         status.cluster.cluster_version.value_or(0) >= 4) {
       access.saving_pools.insert(one.name);

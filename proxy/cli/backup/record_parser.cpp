@@ -22,7 +22,7 @@ bool continues_record(const Words& words, const std::string& key) {
   constexpr std::array<std::string_view, 13> kVerbs = {
       "HSET",  "RPUSH", "SADD",  "ZADD",   "XADD",      "XGROUP",    "XCLAIM",
       "XNACK", "XDEL",  "XTRIM", "XSETID", "PEXPIREAT", "HPEXPIREAT"};
-  return words.size() > 2 && std::ranges::count(kVerbs, words[0]) != 0 &&
+  return words.size() > 2 && std::ranges::contains(kVerbs, words[0]) &&
          words[words[0] == "XGROUP" ? 2 : 1] == key;
 }
 

@@ -48,8 +48,7 @@ void try_rights(keys::Server& pool, const std::vector<std::string>& prefixes) {
   const auto attempt = [&pool](const Words& command) {
     const wire::RespTree reply = pool.ask(command);
     // A denied EXEC gets an EXECABORT error that contains NOPERM.
-    if (reply.is_error() && reply.text.find("NOPERM") != std::string::npos)
-      pool.refuse(reply.text, command.front());
+    if (reply.is_error() && reply.text.contains("NOPERM")) pool.refuse(reply.text, command.front());
   };
   attempt({"INFO", "server"});
   attempt({"SCAN", "0", "COUNT", "1"});

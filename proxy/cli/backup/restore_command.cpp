@@ -317,8 +317,8 @@ class Restore {
                               pool_.holder_of(key)));
     }
     // With an id that its own pool lacked, the value is damaged.
-    if (!id || std::ranges::count(saved_.key_ids, *id) == 0) return;
-    if (std::ranges::count(policies.key_ids, *id) != 0) return;
+    if (!id || !std::ranges::contains(saved_.key_ids, *id)) return;
+    if (std::ranges::contains(policies.key_ids, *id)) return;
     throw Error(
         fmt::format("{} needs the encryption key {}, which the encrypt_keys of pool {} lacks",
                     archive_.name(), to_string(*id), pool_.holder_of(key)));

@@ -228,7 +228,7 @@ std::optional<std::string> forbidden_save_of(const BackendCheck& check) {
       client::log_in(check.backend, check.pool->protocol, check.pool->limits.connect_timeout);
   if (!server.ok() || redis::refusal_of_trial(server.exchange(redis::kBeginTrial)))
     return std::nullopt;
-  const std::string command = has_log(persistence) ? "BGREWRITEAOF" : "BGSAVE";
+  std::string command = has_log(persistence) ? "BGREWRITEAOF" : "BGSAVE";
   const std::string reply = server.exchange(wire::encode_command({command}));
   if (wire::is_error(reply, "NOPERM") || wire::is_error(reply, "ERR unknown")) return command;
   return std::nullopt;

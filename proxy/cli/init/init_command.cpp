@@ -257,8 +257,8 @@ class InitCall {
     const auto loaded = config::load_file(path, config::environment_without_certificates());
     if (!loaded || loaded.value().settings.cluster.bootstrap.size() != 1) return {};
     const auto is_named = [this](const config::BackendSettings& one) {
-      return std::ranges::count(named_.servers, one.address.text(),
-                                &NamedServers::Server::address) != 0;
+      return std::ranges::contains(named_.servers, one.address.text(),
+                                   &NamedServers::Server::address);
     };
     const auto is_meant = [&](const config::PoolSettings& pool) {
       return options_.consistency.value_or(pool.consistency) == pool.consistency &&
@@ -385,6 +385,7 @@ class InitCall {
   /// Returns the address of the primary that the operator means.
   std::string choose_primary(const SurveyedServer& sentinel) {
     std::vector<std::string> names;
+    names.reserve(sentinel.monitored.size());
     for (const MonitoredPrimary& one : sentinel.monitored) names.push_back(one.name);
     const std::string list =
         fmt::format("{} monitors: {}", sentinel.address.text(),
@@ -434,7 +435,7 @@ class InitCall {
     if (address.is_unix()) return address;
     const auto is_taken = [&] {
       const config::Address at_host{host, address.port};
-      return std::ranges::count(taken_, at_host.text()) != 0 ||
+      return std::ranges::contains(taken_, at_host.text()) ||
              (probes && is_loopback(at_host) &&
               client::BlockingSocket::connect(address, std::chrono::seconds(1)).ok());
     };

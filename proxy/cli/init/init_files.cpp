@@ -61,6 +61,7 @@ class FileWriter {
     add("data_dir", config::literal(proxy.data_dir));
     add("secret", kept("secret", deployment_.secret));
     std::vector<std::string> founders;
+    founders.reserve(deployment_.proxies.size());
     for (const NewProxy& one : deployment_.proxies)
       founders.push_back(config::literal(one.name + "=" + one.peer.text()));
     add("bootstrap", fmt::format("[{}]", fmt::join(founders, ", ")));

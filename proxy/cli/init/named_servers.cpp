@@ -12,9 +12,9 @@ base::Result<NamedServers, std::string> read_named_servers(const std::vector<std
   NamedServers named;
   std::optional<canaries::EndpointUrl> first;
   for (const std::string& word : words) {
-    if (word.starts_with("unix:") || word.find("://") == std::string::npos) {
+    if (word.starts_with("unix:") || !word.contains("://")) {
       // The error of parse_address() would repeat the password.
-      if (!word.starts_with("unix:") && word.find('@') != std::string::npos)
+      if (!word.starts_with("unix:") && word.contains('@'))
         return base::Failure{std::string("a login needs a URL: redis://user:password@host:port")};
       auto address = config::parse_address(word);
       if (!address) address = config::parse_address(word + ":6379");

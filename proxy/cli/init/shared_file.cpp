@@ -112,7 +112,7 @@ class FileSharer {
     if (!is_new) return known->second;
     const std::string usual = std::filesystem::path(path).filename();
     std::string name = usual;
-    for (int number = 2; std::ranges::count(files_, name, &NewFile::name) != 0; ++number)
+    for (int number = 2; std::ranges::contains(files_, name, &NewFile::name); ++number)
       name = fmt::format("{}-{}", usual, number);
     files_.push_back({name, content, /*is_secret=*/true});
     return known->second = std::string(kPackageFolder) + "/" + name;
@@ -178,7 +178,7 @@ class FileSharer {
         fmt::join(members, ", "), kPackageDataDir);
     // A machine often resolves its own name to loopback.
     const auto is_name = [port = hosts_.peers.front().port](const config::Address& peer) {
-      return peer.port == port && peer.host.find(':') == std::string::npos &&
+      return peer.port == port && !peer.host.contains(':') &&
              peer.host.find_first_not_of("0123456789.") != std::string::npos;
     };
     if (std::ranges::all_of(hosts_.peers, is_name))

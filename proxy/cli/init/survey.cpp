@@ -60,7 +60,7 @@ std::optional<std::vector<std::string>> users_of(client::BlockingClient& connect
     std::string_view rest = line.text;  // "user NAME on …"
     base::cut_at(rest, ' ');
     const std::string_view name = base::cut_at(rest, ' ');
-    const bool is_off = (" " + std::string(rest) + " ").find(" off ") != std::string::npos;
+    const bool is_off = (" " + std::string(rest) + " ").contains(" off ");
     if (!is_off && users.size() < kMaxUsers) users.push_back(redis::sanitized(name));
   }
   return users;
@@ -93,7 +93,7 @@ std::optional<base::Error> Survey::add(const std::string& address, const config:
                        address + ": " + why};
   }
   if (server.run_id.empty() ||
-      std::ranges::count(servers_, server.run_id, &SurveyedServer::run_id) == 0) {
+      !std::ranges::contains(servers_, server.run_id, &SurveyedServer::run_id)) {
     servers_.push_back(std::move(server));
   }
   return std::nullopt;

@@ -145,11 +145,11 @@ class Agent {
     if (!logins.ok()) return logins.error();
     logins_ = std::move(logins).value();
     // The server's container may restart alone.
-    const std::string info = ask(wire::encode_command({"INFO", "server"}));
+    std::string info = ask(wire::encode_command({"INFO", "server"}));
     const std::string run_id{redis::Info(info)["run_id"]};
     if (run_id.empty()) return info;
     if (logins_ == loaded_logins_ && run_id == run_id_) return std::nullopt;
-    const std::string reply = ask(wire::encode_command({"ACL", "USERS"}));
+    std::string reply = ask(wire::encode_command({"ACL", "USERS"}));
     const wire::RespTree users = wire::tree_of(reply);
     if (users.elements.empty()) return reply;
     for (const std::string& request : requests_for(logins_, options_.sidecar_rules, users)) {

@@ -106,7 +106,7 @@ Parameter parameter_of(const CLI::Option& option) {
   for (const std::string& name : option.get_snames()) parameter.spellings.push_back("-" + name);
   for (const std::string& name : option.get_lnames()) parameter.spellings.push_back("--" + name);
   for (const char* kind : {"FILE", "FOLDER", "DIR", "PATH"}) {
-    if (parameter.value.find(kind) != std::string::npos) parameter.is_path = true;
+    if (parameter.value.contains(kind)) parameter.is_path = true;
   }
   return parameter;
 }

@@ -159,7 +159,8 @@ CanaryOptions load_for(const LocalCluster& local_cluster) {
 
 void print_comparison(const Scene& scene, std::ostream& lines) {
   if (!scene.leases) return;
-  for (const std::string& line : comparison_lines(*scene.leases)) lines << line << std::endl;
+  for (const std::string& line : comparison_lines(*scene.leases))
+    lines << line << '\n' << std::flush;
 }
 
 /// Tour: presses the playground's keys in turn, for `--tour`. Pure.
@@ -280,13 +281,14 @@ class Display {
     }
     lines_ << "\nKeys, from standard input (--tour presses them in turn):\n  " << kKeysLine
            << "\n  " << kOtherKeysLine << "\n"
-           << std::endl;
+           << '\n'
+           << std::flush;
   }
 
   void show(Controller& controller, size_t source_zone, base::Instant now) {
     const Scene& scene = controller.scene();
     for (std::string& line : controller.take_event_log()) {
-      if (!terminal_.has_screen()) lines_ << line << std::endl;
+      if (!terminal_.has_screen()) lines_ << line << '\n' << std::flush;
       event_log_.push_back(std::move(line));
       if (event_log_.size() > kEventLogLines) event_log_.pop_front();
     }
@@ -297,7 +299,7 @@ class Display {
           terminal_.rows(), std::getenv("NO_COLOR") == nullptr));
     } else if (now >= next_score_) {
       next_score_ = now + kScoreInterval;
-      lines_ << score_line(scene.load) << "   " << scene.headline << std::endl;
+      lines_ << score_line(scene.load) << "   " << scene.headline << '\n' << std::flush;
       print_comparison(scene, lines_);
     }
   }

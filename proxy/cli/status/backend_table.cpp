@@ -162,7 +162,7 @@ std::vector<Cells> narrow_columns(const std::vector<BackendRow>& rows) {
     Cells cells = {column.heading};
     for (const BackendRow& row : rows) cells.push_back(column.of(row));
     const bool is_empty = static_cast<size_t>(std::ranges::count(cells, "-")) == rows.size();
-    const bool stays = std::ranges::count(kOptional, column.heading) == 0;
+    const bool stays = !std::ranges::contains(kOptional, column.heading);
     if (stays || !is_empty) columns.push_back(std::move(cells));
   }
   for (const std::string_view heading : kDispensable) {

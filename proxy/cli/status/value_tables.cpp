@@ -25,7 +25,7 @@ std::string key_ids_cell(const admin::PoliciesReply& policies) {
   std::string cell;
   for (const std::string& id : policies.key_ids) {
     cell += (cell.empty() ? "" : ", ") + id;
-    if (std::ranges::count(policies.missing_key_ids, id) != 0) cell += " (missing)";
+    if (std::ranges::contains(policies.missing_key_ids, id)) cell += " (missing)";
   }
   return cell.empty() ? "-" : config::printable(cell);
 }

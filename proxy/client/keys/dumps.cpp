@@ -87,8 +87,7 @@ std::vector<Record> dump_records(Keyspace& server, uint32_t database,
 }
 
 bool is_refusal_of_dump(std::string_view error) {
-  return error.find("ERR DUMP payload version") != std::string_view::npos ||
-         error.find("ERR Bad data format") != std::string_view::npos;
+  return error.contains("ERR DUMP payload version") || error.contains("ERR Bad data format");
 }
 
 }  // namespace quorate::keys

@@ -19,7 +19,7 @@ constexpr uint64_t kListedBytes = uint64_t{8} << 10;
 /// The second text is that of a script (Endpoint::hides_misses).
 bool is_unknown_command(const RespTree& reply) {
   return reply.is_error("ERR unknown command") ||
-         (reply.is_error() && reply.text.find(" command called from ") != std::string::npos);
+         (reply.is_error() && reply.text.contains(" command called from "));
 }
 
 bool is_too_large_to_decode(const RespTree& reply) {
@@ -329,7 +329,7 @@ void KeyReader::add_field_expiries(std::vector<Record>& records, std::vector<Wan
     if (std::ranges::any_of(times, [](int64_t time) { return time >= 0; })) {
       wanted.has_expiring_fields = true;
     }
-    if (std::ranges::count(times, kGone) != 0 && ++wanted.changes < kMaxNewFields) {
+    if (std::ranges::contains(times, kGone) && ++wanted.changes < kMaxNewFields) {
       records.erase(records.begin() + static_cast<std::ptrdiff_t>(i));
       owners.erase(owners.begin() + static_cast<std::ptrdiff_t>(i));
     } else if (wanted.has_expiring_fields) {

@@ -34,7 +34,7 @@ const std::string& long_member() {
 
 /// Returns true for a pool that has one database, whichever number it accepts for it.
 bool has_one_database(Keyspace& server) {
-  return server.info("server").find("\nquorate_database:") != std::string::npos;
+  return server.info("server").contains("\nquorate_database:");
 }
 
 }  // namespace

@@ -51,7 +51,7 @@ void check_quorum_backends(const PoolSettings& pool, const TableFindings& table)
 
 bool waits_for_replicas(const PoolSettings& pool) {
   return pool.consistency == Consistency::kAll ||
-         std::ranges::count(pool.rules, Consistency::kAll, &RuleSettings::consistency) > 0;
+         std::ranges::contains(pool.rules, Consistency::kAll, &RuleSettings::consistency);
 }
 
 /// Checks the servers of one shard, given by their indexes in `pool.backends`.

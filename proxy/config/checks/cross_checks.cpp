@@ -169,7 +169,7 @@ void check_nearest_reads(const Settings& settings, const PoolSettings& pool,
                 R"(reads: "nearest" needs replicas with zones: consistency "async" or "all")");
   } else if (zone.empty()) {
     table.error("reads", R"(reads: "nearest" needs the "zone" of this proxy in [cluster])");
-  } else if (std::ranges::count(pool.backends, zone, &BackendSettings::zone) == 0) {
+  } else if (!std::ranges::contains(pool.backends, zone, &BackendSettings::zone)) {
     table.warning(
         "reads",
         "reads: no backend is in the zone of this proxy, so the primaries serve its reads");
@@ -205,7 +205,7 @@ void check_sentinel_emulation(const Settings& settings, const PoolSettings& pool
   } else if (!pool.listen.empty() && std::ranges::all_of(pool.listen, &Address::is_unix)) {
     table.error("emulate_sentinel", R"(emulate_sentinel: needs a TCP address in "listen")");
   }
-  if (pool.master_name().find(' ') != std::string::npos) {
+  if (pool.master_name().contains(' ')) {
     table.error("sentinel_name", "sentinel_name: must not contain a space");
   }
   for (const PoolSettings& other : settings.pools) {

@@ -42,7 +42,7 @@ void check_prefix_list(const std::string& key, const std::vector<std::string>& l
     if (pool.protocol != Protocol::kMemcached) continue;
     if (list[i].size() > kLongestMemcachedKey) {
       table.error(entry_path(key, i), key + ": a key of memcached has at most 250 bytes");
-    } else if (list[i].find(' ') != std::string::npos) {
+    } else if (list[i].contains(' ')) {
       table.warning(entry_path(key, i), key + ": no key of memcached's text commands has a blank");
     }
   }

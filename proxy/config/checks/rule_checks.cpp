@@ -120,7 +120,7 @@ void check_prefix_is_new(const PoolSettings& pool, size_t index, const TableFind
 
 bool is_named_by_rule(const Settings& settings, const PoolSettings& pool) {
   return std::ranges::any_of(settings.pools, [&](const PoolSettings& other) {
-    return std::ranges::count(other.rules, pool.name, &RuleSettings::pool) != 0;
+    return std::ranges::contains(other.rules, pool.name, &RuleSettings::pool);
   });
 }
 

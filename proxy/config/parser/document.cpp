@@ -149,7 +149,7 @@ bool rename_key(std::string& text, const Location& key) {
     for (const char last : kLetters) {
       std::string name(size, first);
       name.back() = last;
-      if (text.find(name) != std::string::npos) continue;
+      if (text.contains(name)) continue;
       text.replace(begin, size, name);
       return true;
     }

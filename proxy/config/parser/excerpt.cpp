@@ -73,7 +73,7 @@ bool is_pem(const std::vector<Glyph>& glyphs, size_t at) {
   constexpr size_t kLookAhead = 32;
   std::string text;
   for (size_t i = at; i < std::min(at + kLookAhead, glyphs.size()); ++i) text += glyphs[i].text;
-  return text.find("-----BEGIN") != std::string::npos;
+  return text.contains("-----BEGIN");
 }
 
 // If "://" ends before `at`, returns the end of the URL's part that may have a password: its last
@@ -162,8 +162,8 @@ std::string without_encryption_keys(std::string_view message) {
 
 bool looks_like_password(std::string_view key) {
   const std::string lower = base::lower(key);
-  return lower.find("pass") != std::string::npos || lower.find("secret") != std::string::npos ||
-         lower.find("auth") != std::string::npos || edit_distance(lower, "password") <= 2;
+  return lower.contains("pass") || lower.contains("secret") || lower.contains("auth") ||
+         edit_distance(lower, "password") <= 2;
 }
 
 Excerpt make_excerpt(std::string_view line, uint32_t column, uint32_t end_column) {

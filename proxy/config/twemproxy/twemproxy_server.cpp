@@ -68,7 +68,7 @@ base::Result<TwemproxyServer, std::string> parse_twemproxy_server(std::string_vi
   rest = weighted->first;
 
   if (text.starts_with('/')) {
-    if (rest.find(':') != std::string_view::npos) return Failure{form_of_server()};
+    if (rest.contains(':')) return Failure{form_of_server()};
     server.address = "unix:" + std::string(rest);
   } else {
     const auto parts = split_last(rest, ':');

@@ -50,8 +50,8 @@ NeededRole role_needed_for_change(const OperatorRequest& request, const cluster:
 
 NeededRole role_needed_for(std::string_view method, std::string_view route, const std::string& body,
                            const cluster::ClusterMap& map) {
-  if (method == "GET" && std::ranges::count(kPagesOfAnybody, route) != 0) return {};
-  if (method == "GET" && std::ranges::count(kPagesOfReaders, route) != 0)
+  if (method == "GET" && std::ranges::contains(kPagesOfAnybody, route)) return {};
+  if (method == "GET" && std::ranges::contains(kPagesOfReaders, route))
     return {OperatorRole::kRead};
   if (method == "POST" && route == "/api/v1/change")
     return role_needed_for_change(parse_operator_request(body).value_or(OperatorRequest{}), map);

@@ -230,7 +230,7 @@ class KeyPlace {
     std::vector<cluster::BackendIndex> listed;
     for (const cluster::ReplicaList* replica_set : {&slot.replica_set, &slot.next}) {
       for (const cluster::ReplicaList::Place& place : replica_set->all()) {
-        if (place.backend == cluster::kNobody || std::ranges::count(listed, place.backend) > 0) {
+        if (place.backend == cluster::kNobody || std::ranges::contains(listed, place.backend)) {
           continue;
         }
         listed.push_back(place.backend);

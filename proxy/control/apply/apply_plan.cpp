@@ -238,7 +238,7 @@ class PoolSteps {
     const std::vector<cluster::PrefixRule> wanted = now_.wanted.prefixes;
     // A longer prefix comes later in the list, and must have its rule before a shorter one.
     for (auto rule = wanted.rbegin(); rule != wanted.rend(); ++rule) {
-      if (std::ranges::count(current, *rule) != 0) continue;
+      if (std::ranges::contains(current, *rule)) continue;
       const config::PoolSettings* holder = file_.find_pool(rule->pool);
       add({.action = "pool rule add",
            .consistency = rule->pool.empty() ? to_string(rule->consistency) : "",
@@ -247,7 +247,7 @@ class PoolSteps {
            .force = holder != nullptr && holder->discovery != config::Discovery::kNone});
     }
     for (const cluster::PrefixRule& rule : current) {
-      if (std::ranges::count(wanted, rule.prefix, &cluster::PrefixRule::prefix) == 0)
+      if (!std::ranges::contains(wanted, rule.prefix, &cluster::PrefixRule::prefix))
         add({.action = "pool rule remove", .prefix = rule.prefix});
     }
   }
@@ -504,7 +504,7 @@ ApplyStep reload_step(const config::Settings& file, const cluster::ClusterMap& m
   step.removes_pool = std::ranges::any_of(
       context.served, [&](const std::string& name) { return file.find_pool(name) == nullptr; });
   for (const config::PoolSettings& pool : file.pools) {
-    if (std::ranges::count(context.reload_lines, rewrite_line(pool.name)) != 0) {
+    if (std::ranges::contains(context.reload_lines, rewrite_line(pool.name))) {
       step.rewrites_first.push_back(pool.name);
       step.consequences.push_back("before the reload: quorate pool reencrypt --pool " + pool.name);
     }
@@ -551,8 +551,7 @@ void remove_pool(PlanSimulator& simulator, const std::string& name, const ApplyC
 
 std::string shell_word(const std::string& word) {
   const auto is_plain = [](char c) {
-    return base::is_name_character(c) ||
-           std::string_view(".:/@,").find(c) != std::string_view::npos;
+    return base::is_name_character(c) || std::string_view(".:/@,").contains(c);
   };
   if (!word.empty() && std::ranges::all_of(word, is_plain)) return word;
   std::string text = "'";

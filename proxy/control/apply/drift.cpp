@@ -154,14 +154,14 @@ class DifferenceList {
   void compare_rules(const char* sign, const cluster::PoolSpec& in,
                      const cluster::PoolSpec& other) {
     for (const cluster::PrefixRule& rule : in.prefixes) {
-      if (std::ranges::count(other.prefixes, rule) == 0) add("rule", sign + shown(to_string(rule)));
+      if (!std::ranges::contains(other.prefixes, rule)) add("rule", sign + shown(to_string(rule)));
     }
   }
 
   void compare_entries(const char* key, const char* sign, const std::vector<std::string>& in,
                        const std::vector<std::string>& other) {
     for (const std::string& prefix : in) {
-      if (std::ranges::count(other, prefix) == 0)
+      if (!std::ranges::contains(other, prefix))
         add(key, sign + shown(config::toml_string(prefix)));
     }
   }
@@ -363,8 +363,7 @@ std::vector<std::string> other_members_with(const cluster::ClusterMap& map, cons
                                             const std::string& pool) {
   std::vector<std::string> names;
   for (const auto& [id, member] : map.members) {
-    if (member.name != self &&
-        std::ranges::count(member.pools, pool, &cluster::FilePool::name) != 0)
+    if (member.name != self && std::ranges::contains(member.pools, pool, &cluster::FilePool::name))
       names.push_back(member.name);
   }
   return names;
@@ -422,8 +421,7 @@ std::string fingerprint_of(const cluster::ClusterMap& map) {
   for (const auto& [serial, pool] : map.pools) {
     cluster::DefinePool definition = definition_of(map, pool);
     // The addresses of a DNS name change by themselves: see config/dns_names.h.
-    std::erase_if(definition.backends,
-                  [](const auto& one) { return one.name.find('@') != std::string::npos; });
+    std::erase_if(definition.backends, [](const auto& one) { return one.name.contains('@'); });
     std::ranges::sort(definition.backends, {}, &cluster::BackendSpec::name);
     definitions[pool.spec.name] = cluster::encode(cluster::Change(std::move(definition)));
   }

@@ -164,7 +164,7 @@ void PlanSimulator::load_keys(const config::PoolSettings& pool) {
     if (keys == session.keys.end()) keys = session.keys.insert(keys, {serial, {}});
     // The proxy forgets each key that neither its file nor the map has.
     std::erase_if(keys->ids, [&](cluster::KeyId one) {
-      return std::ranges::count(map_.pools.at(serial).spec.policies.key_ids, one) == 0;
+      return !std::ranges::contains(map_.pools.at(serial).spec.policies.key_ids, one);
     });
     for (const codec::Key& key : pool.available_keys()) keys->ids.push_back(key.id);
     keys->asked = pool.policies().prefixes;

@@ -56,7 +56,7 @@ std::optional<PolicyStep> stage_step(const cluster::KeyPolicies& current,
 std::vector<cluster::KeyId> joined_ids(std::vector<cluster::KeyId> first,
                                        const std::vector<cluster::KeyId>& others) {
   for (const cluster::KeyId id : others) {
-    if (std::ranges::count(first, id) == 0) first.push_back(id);
+    if (!std::ranges::contains(first, id)) first.push_back(id);
   }
   return first;
 }
@@ -187,7 +187,7 @@ PolicyReplacement judge_replacement(const std::string& pool, const cluster::KeyP
     if (!was || (encrypts ? after.of(key).encrypt.has_value() : bool{after.of(key)})) continue;
     result.needs_rewrite = true;
     if (was.stage(feature) == kRead) continue;
-    const bool is_exception = std::ranges::count(after.exceptions(feature), key) != 0;
+    const bool is_exception = std::ranges::contains(after.exceptions(feature), key);
     return refuse(
         is_exception
             ? fmt::format("with a new entry of {}_except, clients would get stored bytes. If the "
@@ -216,7 +216,7 @@ PolicyReplacement judge_replacement(const std::string& pool, const cluster::KeyP
         R"(set encrypt = "strict")");
   }
   for (const cluster::KeyId id : before.key_ids) {
-    if (std::ranges::count(after.key_ids, id) != 0) continue;
+    if (std::ranges::contains(after.key_ids, id)) continue;
     result.needs_rewrite = true;
     if (id != before.key_ids.front() || !before.of_any_key("").encrypts()) continue;
     return refuse("without the key " + to_string(id) + ", the stored values could not be read",

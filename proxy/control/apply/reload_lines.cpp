@@ -43,8 +43,8 @@ bool is_agreed_key(std::string_view key, const config::ClusterSettings& cluster)
   for (const AgreedSetting& setting : agreed_settings()) {
     if (setting.key == key) return cluster.may_vote() || !setting.is_of_probes();
   }
-  if (key.find('[') == key.npos) return std::ranges::count(kAgreedPoolKeys, table_key(key)) != 0;
-  return std::ranges::count(kAgreedBackendKeys, key.substr(key.rfind('.') + 1)) != 0;
+  if (key.find('[') == key.npos) return std::ranges::contains(kAgreedPoolKeys, table_key(key));
+  return std::ranges::contains(kAgreedBackendKeys, key.substr(key.rfind('.') + 1));
 }
 
 std::string line_in_cluster(const config::Change& change, const config::ClusterSettings& cluster,
@@ -111,7 +111,7 @@ void add_listener_lines(const config::Settings& running, const config::PoolSetti
                         std::vector<std::string>& lines) {
   for (const config::PoolSettings& old : running.pools) {
     const auto was_old = [&old](const config::Address& address) {
-      return std::ranges::count(old.listen, address.text(), &config::Address::text) != 0;
+      return std::ranges::contains(old.listen, address.text(), &config::Address::text);
     };
     if (old.name == pool.name || std::ranges::none_of(pool.listen, was_old)) continue;
     lines.push_back(base::text_of(
@@ -237,7 +237,7 @@ void keep_leaving_keys(const config::PoolSettings& old, const cluster::KeyPolici
   for (const auto* entries : {&old.encrypt_keys, &old.leaving_keys}) {
     for (const std::string& entry : *entries) {
       const auto id = config::id_of_entry(entry);
-      if (id && std::ranges::count(agreed.key_ids, *id) != 0 && std::ranges::count(kept, *id) == 0)
+      if (id && std::ranges::contains(agreed.key_ids, *id) && !std::ranges::contains(kept, *id))
         next.leaving_keys.push_back(entry);
     }
   }

@@ -39,7 +39,7 @@ std::optional<std::string> why_keys_stay(const OperatorRequest& request,
     const cluster::Member& member = entry.second;
     return member.role != cluster::MemberRole::kVoter ||
            (member.has_named_pools &&
-            std::ranges::count(member.pools, pool.spec.name, &cluster::FilePool::name) == 0);
+            !std::ranges::contains(member.pools, pool.spec.name, &cluster::FilePool::name));
   };
   if (std::ranges::all_of(map.members, lacks_pool)) return "no voter has the pool in its file";
   return request.no_migrate ? std::optional("--no-migrate was given") : std::nullopt;
@@ -91,7 +91,7 @@ void tell_default_shard(OperatorCommand& command, const cluster::Pool& before,
 bool confirms_stand_in(const cluster::BeginMigration& begin) {
   auto from = begin.from;
   std::string& name = from.placement.default_shard;
-  if (std::ranges::count(from.nodes, name, &cluster::MigrationNode::name) != 0) return false;
+  if (std::ranges::contains(from.nodes, name, &cluster::MigrationNode::name)) return false;
   name = std::ranges::min(from.nodes, {}, &cluster::MigrationNode::name).name;
   return from == begin.ring;
 }

@@ -116,7 +116,7 @@ class Planner {
     if (what == "pool remove") return in_pool(&Planner::remove_pool);
     if (what == "pool reencrypt") return in_pool(&Planner::note_rewritten);
     if (what == "script allow") return allow_script();
-    const std::string unknown = "\"" + what + "\" is not known to this version";
+    std::string unknown = "\"" + what + "\" is not known to this version";
     if (noun == "backend") return plan_backend(verb, unknown);
     if (noun == "member") return plan_member(verb, unknown);
     return unknown;
@@ -308,7 +308,7 @@ class Planner {
   PlanError remove_pool(const cluster::Pool& pool) {
     const cluster::PoolSpec& spec = pool.spec;
     for (const auto& [serial, other] : map_.pools) {
-      if (std::ranges::count(other.spec.prefixes, spec.name, &cluster::PrefixRule::pool) != 0) {
+      if (std::ranges::contains(other.spec.prefixes, spec.name, &cluster::PrefixRule::pool)) {
         return "a rule of pool " + other.spec.name + " sends keys to pool " + spec.name +
                ": run quorate pool rule remove first";
       }

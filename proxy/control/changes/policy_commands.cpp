@@ -104,7 +104,7 @@ class RolloutPlanner {
     std::vector<std::string> changed;
     bool is_listed = false;
     for (const std::string& prefix : prefixes) {
-      if ((std::ranges::count(list.in(after_), prefix) != 0) == adds) continue;
+      if ((std::ranges::contains(list.in(after_), prefix)) == adds) continue;
       changed.push_back(config::toml_string(prefix));
       adds ? config::add_exception(after_, list, prefix)
            : config::remove_exception(after_, list, prefix);
@@ -237,7 +237,7 @@ class RolloutPlanner {
     if (ids == before_.key_ids) return std::nullopt;
     parts_.push_back(ids.empty() ? "use no key" : "use the keys " + config::ids_text(ids));
     for (const cluster::KeyId id : ids) {
-      if (std::ranges::count(before_.key_ids, id) == 0) {
+      if (!std::ranges::contains(before_.key_ids, id)) {
         command_.consequences.push_back("a proxy that lacks the key " + to_string(id) +
                                         " does not serve the encrypted prefixes");
       } else if (id == ids.front() && id != before_.key_ids.front()) {
@@ -245,7 +245,7 @@ class RolloutPlanner {
       }
     }
     for (const cluster::KeyId id : before_.key_ids) {
-      if (std::ranges::count(ids, id) != 0) continue;
+      if (std::ranges::contains(ids, id)) continue;
       command_.consequences.push_back("a value or a backup that still has the key " +
                                       to_string(id) + " cannot be read");
     }

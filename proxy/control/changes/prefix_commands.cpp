@@ -19,7 +19,7 @@ using cluster::PrefixRule;
 PlanError holder_problem(const OperatorRequest& request, const cluster::ClusterMap& map,
                          const cluster::PoolSpec& pool) {
   for (const auto& [serial, other] : map.pools) {
-    if (std::ranges::count(other.spec.prefixes, pool.name, &PrefixRule::pool) == 0) continue;
+    if (!std::ranges::contains(other.spec.prefixes, pool.name, &PrefixRule::pool)) continue;
     return fmt::format("a rule of pool {} names pool {}; a key is passed on only once",
                        other.spec.name, pool.name);
   }

@@ -358,9 +358,9 @@ class ShardPlanner {
     Shard next = shard;
     next.given_up.clear();
     for (const Backend* server : cluster::servers_of(map_, pool_, shard)) {
-      const bool is_meant = named.empty() || std::ranges::count(named, server) != 0;
+      const bool is_meant = named.empty() || std::ranges::contains(named, server);
       if (!(is_waited_for(*server) && is_meant) &&
-          std::ranges::count(shard.given_up, server->serial) == 0) {
+          !std::ranges::contains(shard.given_up, server->serial)) {
         continue;
       }
       next.given_up.push_back(server->serial);

@@ -17,7 +17,7 @@ constexpr base::Duration kTimePerLookup = std::chrono::milliseconds(10);
 constexpr base::Duration kLastingDnsProblem = std::chrono::seconds(3);
 
 bool is_loopback_ip(const std::string& ip) { return ip.starts_with("127.") || ip == "::1"; }
-bool is_ipv6(const std::string& ip) { return ip.find(':') != std::string::npos; }
+bool is_ipv6(const std::string& ip) { return ip.contains(':'); }
 
 }  // namespace
 
@@ -154,7 +154,7 @@ bool AddressChoice::must_be_listed() const {
 
 std::string AddressChoice::vote() const {
   const std::string& ip = address_ != agreed_.ip ? address_ : successor_;
-  const bool is_link_local = ip.find('%') != std::string::npos;
+  const bool is_link_local = ip.contains('%');
   return is_link_local ? "" : ip;
 }
 

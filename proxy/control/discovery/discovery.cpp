@@ -54,7 +54,7 @@ std::optional<ServerAddress> address_in(std::string_view host, std::string_view 
 }
 
 bool has_flag(std::string_view flags, std::string_view flag) {
-  return ("," + std::string(flags) + ",").find("," + std::string(flag) + ",") != std::string::npos;
+  return ("," + std::string(flags) + ",").contains("," + std::string(flag) + ",");
 }
 
 std::vector<std::string_view> split(std::string_view text, char by) {

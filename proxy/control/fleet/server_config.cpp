@@ -69,7 +69,7 @@ std::vector<std::string_view> forwarded_commands() {
     const wire::RouteClass to = wire::traits_of(spec.id).route.to;
     if (to == wire::RouteClass::kLocal || to == wire::RouteClass::kAdminDenied) continue;
     const std::string_view name = spec.name.substr(0, spec.name.find('|'));
-    if (!redis::may_be_renamed(name) && std::ranges::count(names, name) == 0) names.push_back(name);
+    if (!redis::may_be_renamed(name) && !std::ranges::contains(names, name)) names.push_back(name);
   }
   return names;
 }

@@ -92,8 +92,8 @@ void keep_server_point(std::deque<Point>& points, const Point& point) {
 }  // namespace
 
 bool has_connection_limit_error(std::string_view text) {
-  return text.find("ERR max number of clients") != std::string_view::npos ||
-         text.find("ERROR Too many open connections") != std::string_view::npos;
+  return text.contains("ERR max number of clients") ||
+         text.contains("ERROR Too many open connections");
 }
 
 ServerReading read_redis_info(std::string_view reply) {

@@ -91,7 +91,7 @@ std::string_view blocker_of_resync(const cluster::ClusterMap& map, const cluster
   };
   const bool waits =
       pool.spec.is_quorum() && std::ranges::any_of(map.backends, is_missing) &&
-      std::ranges::count(pool.slots, cluster::SlotPhase::kJoint, &cluster::SlotRun::phase) == 0;
+      !std::ranges::contains(pool.slots, cluster::SlotPhase::kJoint, &cluster::SlotRun::phase);
   return waits ? "its resync waits until the missing servers are back or replaced" : "";
 }
 

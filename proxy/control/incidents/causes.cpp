@@ -97,14 +97,14 @@ void advise_of_script(const BackendCondition& backend, Incident& incident) {
         "what only this server has; quorate never shuts a server down",
         backend.address);
   } else {
-    const bool is_function = backend.failure.find("FUNCTION KILL") != std::string::npos;
+    const bool is_function = backend.failure.contains("FUNCTION KILL");
     incident.advice =
         fmt::format("send {} KILL through any proxy", is_function ? "FUNCTION" : "SCRIPT");
   }
 }
 
 bool lacks_password(const Situation& situation, const BackendCondition& backend) {
-  return backend.failure.find("NOAUTH") != std::string::npos &&
+  return backend.failure.contains("NOAUTH") &&
          std::ranges::any_of(situation.plan.backends, [&](const auto& one) {
            return one != nullptr && one->serial == backend.serial && one->password.empty();
          });

@@ -71,7 +71,7 @@ bool is_usual_at_start(IncidentKind kind) {
       kUnavailable, kNotServed,  kMinCopies,   kPrefixRefused,    kDiscovery,    kOneCopy,
       kFewerCopies, kSilent,     kBackendsOut, kOwnerUnreachable, kSlow,         kRollout,
       kNoLeader,    kOverloaded, kLinkDown,    kMemberDown,       kProxyImpaired};
-  return std::ranges::count(kUsual, kind) != 0;
+  return std::ranges::contains(kUsual, kind);
 }
 
 void IncidentDebouncer::on_findings(std::vector<Finding> findings, bool is_history, uint64_t now_ms,

@@ -284,8 +284,7 @@ group::HealthSummary summary_for_peers(const IncidentList& incidents,
   }
   std::ranges::sort(summary.pools);
   std::vector<Incident> worst_first = incidents.active;
-  if (is_observer &&
-      std::ranges::count(worst_first, IncidentKind::kOverloaded, &Incident::kind) != 0)
+  if (is_observer && std::ranges::contains(worst_first, IncidentKind::kOverloaded, &Incident::kind))
     std::erase_if(worst_first, may_come_from_delays);
   // A member without its vote runs as an observer, and voters pass on only its first incident.
   std::stable_partition(worst_first.begin(), worst_first.end(),

@@ -151,7 +151,7 @@ bool PoolAssessment::can_fail_over(size_t node) const {
 PoolAssessment::Ids PoolAssessment::blockers_of(size_t node) const {
   const cluster::BackendId server = pool_.nodes[node];
   const bool has_keys = pool_.holders.contains(server) || !backends_.contains(server);
-  if (!has_keys || std::ranges::count(pool_.without_slots, server) != 0) return {};
+  if (!has_keys || std::ranges::contains(pool_.without_slots, server)) return {};
   if (!pool_.has_shard_replicas()) return is_unusable(server) ? Ids{server} : Ids{};
   const relay::ShardPlan& shard = pool_.shards[node];
   Ids blockers;

@@ -25,7 +25,7 @@ std::optional<Finding> assess_refusals(const Situation& situation, const std::st
        .hits_all_proxies = true},
       Certainty::kAgreed};
   const auto add_once = [](std::vector<std::string>& list, std::string text) {
-    if (std::ranges::count(list, text) == 0) list.push_back(std::move(text));
+    if (!std::ranges::contains(list, text)) list.push_back(std::move(text));
   };
   std::vector<std::string> kinds;
   std::vector<std::string> keys;

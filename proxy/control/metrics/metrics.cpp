@@ -158,7 +158,7 @@ void render_histogram(Page& page, const std::string& labels,
   uint64_t count = 0;
   for (size_t i = 0; i < link::LatencyHistogram::kBounds; ++i) {
     count += histogram.buckets[i];
-    if (is_coarse && std::ranges::count(kCompactBuckets, i) == 0) continue;
+    if (is_coarse && !std::ranges::contains(kCompactBuckets, i)) continue;
     const double bound = static_cast<double>(link::LatencyHistogram::bound_us(i)) / 1e6;
     page.sample(fmt::format("{},le=\"{}\"", labels, bound), count, "_bucket");
   }
@@ -248,7 +248,7 @@ void render_backend_counters(Page& page, const std::vector<PoolSum>& pools,
                              const std::vector<BackendSum>& backends) {
   for (const auto& row : kBackendMetrics) {
     if (!row.name.empty()) page.family(row.name, row.help);
-    if (page.is_compact() && std::ranges::count(kSummedByPool, row.counter) != 0) {
+    if (page.is_compact() && std::ranges::contains(kSummedByPool, row.counter)) {
       for (const PoolSum& pool : pools) page.sample(pool.labels, pool.of_backends.*row.counter);
       continue;
     }

@@ -102,6 +102,7 @@ void Top::add(Period& period, const relay::Sample& sample) {
 
 void Top::thin_out_keys(Period& period) {
   std::vector<const KeyCount*> hottest;
+  hottest.reserve(period.keys.size());
   for (const auto& [key, count] : period.keys) hottest.push_back(&count);
   std::vector<const KeyCount*> largest = hottest;
   keep_highest(hottest, kMaxKeys * 3 / 8, &KeyCount::samples);

@@ -22,7 +22,7 @@ void LargeKeys::begin_round() {
 std::optional<LargeKeys::Task> LargeKeys::next(base::Instant now, base::Instant deadline) {
   while (!round_.empty()) {
     State& state = keys_.at(round_.front());
-    const Task task{round_.front(), state.bytes, state.change == Change::kGroups};
+    Task task{round_.front(), state.bytes, state.change == Change::kGroups};
     if (task.is_comparison) {
       state.change = Change::kNone;
       return task;

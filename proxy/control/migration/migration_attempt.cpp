@@ -190,7 +190,7 @@ MigrationAttempt::Output MigrationAttempt::stop_cleanup(const cluster::ClusterMa
        " has restarted since the cutover, and may have lost keys. The cleanup has stopped, so the "
        "sources keep their remaining copies");
   std::erase_if(lost, [&](const std::string& node) {
-    return std::ranges::count(pool.migration->lost_nodes, node) != 0;
+    return std::ranges::contains(pool.migration->lost_nodes, node);
   });
   // A task would go on until the outcome, so the next attempt proposes instead.
   if (lost.empty() || task_ || !is_version_4_ || mutated(MigrationMutation::kHideLoss)) return {};
@@ -273,7 +273,7 @@ void MigrationAttempt::list_savers(const cluster::ClusterMap& map) {
 const MigrationAttempt::Saver* MigrationAttempt::next_saver() const {
   if (skips_saves_ || state_ == MigrationState::kCancelling) return nullptr;
   const auto next = std::ranges::find_if(
-      savers_, [this](const Saver& one) { return std::ranges::count(saved_, one.server) == 0; });
+      savers_, [this](const Saver& one) { return !std::ranges::contains(saved_, one.server); });
   return next == savers_.end() ? nullptr : &*next;
 }
 

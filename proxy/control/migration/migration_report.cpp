@@ -38,7 +38,7 @@ std::vector<std::string> addresses_only_in(const cluster::ClusterMap& map,
                                            const cluster::MigrationRing& without) {
   std::vector<std::string> addresses;
   for (const cluster::MigrationNode& node : ring.nodes) {
-    if (std::ranges::count(without.nodes, node.holder, &cluster::MigrationNode::holder) != 0)
+    if (std::ranges::contains(without.nodes, node.holder, &cluster::MigrationNode::holder))
       continue;
     if (const cluster::Backend* server = server_of_node(map, pool, node.holder))
       addresses.push_back(server->spec.address);
@@ -86,7 +86,7 @@ std::optional<admin::MigrationReply> last_migration(const cluster::Pool& pool) {
 
 bool is_off_ring(const cluster::ClusterMap& map, const cluster::Backend& backend) {
   const auto& migration = map.pools.at(backend.pool).migration;
-  return migration && std::ranges::count(migration->off_ring, shard_name_of(backend.spec)) != 0;
+  return migration && std::ranges::contains(migration->off_ring, shard_name_of(backend.spec));
 }
 
 std::string render_migration_metrics(const cluster::ClusterMap& map) {

@@ -29,10 +29,10 @@ ServerActivity::Changes ServerActivity::look(const redis::Info& info) {
     const std::string_view command = base::cut_at(subcommand, '|');
     const std::string_view calls = redis::info_attribute(value, "calls");
     std::string* counter = nullptr;
-    if (std::ranges::count(kResets, name) != 0) counter = &now.resets;
-    if (command.starts_with('x') && std::ranges::count(kKnownOfStreams, command) == 0)
-      counter = std::ranges::count(kOfGroups, name) != 0 ? &now.groups : &now.streams;
-    if (command == "function" && std::ranges::count(kFunctionReads, subcommand) == 0)
+    if (std::ranges::contains(kResets, name)) counter = &now.resets;
+    if (command.starts_with('x') && !std::ranges::contains(kKnownOfStreams, command))
+      counter = std::ranges::contains(kOfGroups, name) ? &now.groups : &now.streams;
+    if (command == "function" && !std::ranges::contains(kFunctionReads, subcommand))
       counter = &now.functions;
     if (counter != nullptr && calls != "0") counter->append(name).append(calls);
   }

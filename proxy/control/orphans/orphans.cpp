@@ -111,7 +111,7 @@ std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::Servi
       served.insert(backend->serial);
       const relay::PoolPlan& its = *plan->pools[backend->pool];
       if (its.protocol != swept.protocol) continue;
-      const bool has_keys = plan == &after && std::ranges::count(swept.nodes, backend->id) != 0;
+      const bool has_keys = plan == &after && std::ranges::contains(swept.nodes, backend->id);
       servers.push_back({.server = backend, .pool = its.name, .has_keys = has_keys});
     }
   }
@@ -259,7 +259,7 @@ bool OrphanFinder::Share::has(std::string_view key) const {
   return !node || is_own[*node];
 }
 
-bool OrphanFinder::is_on_ring() const { return std::ranges::count(now_.is_own, true) != 0; }
+bool OrphanFinder::is_on_ring() const { return std::ranges::contains(now_.is_own, true); }
 
 std::optional<std::string> OrphanFinder::refusal(std::string_view run_id) const {
   return other_run_ids_.contains(run_id) ? "the same server is in use under another address"
@@ -301,9 +301,8 @@ std::optional<std::string> OrphanFinder::refusal_by_clients(
     const auto database = base::parse_integer<uint32_t>(client_field(line, "db"));
     if (!database || !covers(*database)) continue;
     const std::string_view name = client_field(line, "name");
-    const bool is_of_other_pool = name.starts_with(redis::kWorkerName) &&
-                                  name.find('/') != std::string_view::npos &&
-                                  name.find('/' + pool + ':') == std::string_view::npos;
+    const bool is_of_other_pool = name.starts_with(redis::kWorkerName) && name.contains('/') &&
+                                  !name.contains('/' + pool + ':');
     if (name.starts_with("q:") && !is_of_other_pool) continue;
     // A connection begins in database 0, so there it may only watch the server.
     if (*database == 0 && !(has_further && is_use_of_keys(client_field(line, "cmd")))) continue;

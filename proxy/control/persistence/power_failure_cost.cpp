@@ -45,8 +45,8 @@ std::string power_failure_cost(const std::string& pool, cluster::Protocol protoc
   const std::string start = "a power failure would cost pool " + pool + " ";
   if (protocol == cluster::Protocol::kMemcached) return start + "all its items";
   const bool takes_newest = mode == cluster::Consistency::kAll &&
-                            std::ranges::count(rules, cluster::Consistency::kAsync,
-                                               &cluster::PrefixRule::consistency) == 0;
+                            !std::ranges::contains(rules, cluster::Consistency::kAsync,
+                                                   &cluster::PrefixRule::consistency);
   const cluster::Persistence weakest = weakest_persistence(takes_newest, copies);
   const bool needs_recovery = is_quorum(mode) && weakest != cluster::Persistence::kAlways;
   return start +

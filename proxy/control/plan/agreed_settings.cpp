@@ -27,7 +27,7 @@ std::optional<PrefixValues> prefixes_in(std::string_view text) {
     while (!text.empty());
   }
   // One comma too many must not shard all keys.
-  if (prefixes.size() > 1 && std::ranges::count(prefixes, "") != 0) return std::nullopt;
+  if (prefixes.size() > 1 && std::ranges::contains(prefixes, "")) return std::nullopt;
   return ring::shortest_prefixes(std::move(prefixes));
 }
 

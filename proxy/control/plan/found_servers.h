@@ -14,7 +14,7 @@ struct ServerAddress {
   uint16_t port = 0;
 
   std::string text() const {
-    const bool v6 = host.find(':') != std::string::npos;
+    const bool v6 = host.contains(':');
     return (v6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
   }
   auto operator<=>(const ServerAddress&) const = default;  // NOLINT(modernize-use-nullptr)

@@ -287,6 +287,7 @@ const ring::Placement& PlanBuilder::placement_of(cluster::PoolId pool,
     return placed.placement;
   }
   std::vector<ring::RingNode> nodes;
+  nodes.reserve(view.nodes.size());
   for (const cluster::BackendView& one : view.nodes) nodes.push_back(one.node);
   ASSERT(!ring::problem_with(view.spec, nodes));
   placed = {map.cluster, map.generation, view.epoch, ring::Placement::build(view.spec, nodes)};

@@ -19,7 +19,7 @@ bool reorders_default_shard(const config::PoolSettings& old, const config::PoolS
   const std::string former =
       nodes.size() == 1 ? nodes.front().name : old.placement_spec().default_shard;
   return !next.shards_all_keys() && pool.default_shard.empty() && next.default_shard != former &&
-         std::ranges::count(pool.ring_nodes(), former, &ring::RingNode::name) != 0;
+         std::ranges::contains(pool.ring_nodes(), former, &ring::RingNode::name);
 }
 
 }  // namespace

@@ -37,7 +37,7 @@ std::optional<cluster::Change> CopiedSlots::next(const cluster::ClusterMap& map,
     copy.is_in_request = gate.request && gate.request->least == request->least;
     if (!copy.is_in_request || !is_new) continue;
     for (const cluster::BackendSerial server : gate.request->servers) {
-      if (std::ranges::count(request->servers, server) == 0) request->servers.push_back(server);
+      if (!std::ranges::contains(request->servers, server)) request->servers.push_back(server);
     }
   }
   if (request) return cluster::Change(std::move(*request));

@@ -19,7 +19,7 @@ std::string why_not_settled(const cluster::ClusterMap& map, const cluster::Pool&
   if (pool.spec.is_becoming_none) return "the pool is becoming \"none\"";
   const std::vector<const cluster::Backend*> servers = servers_of(map, pool, shard);
   for (const cluster::ManagedServer& one : shard.managed) {
-    if (std::ranges::count(servers, one.server.backend, &cluster::Backend::serial) != 0) continue;
+    if (std::ranges::contains(servers, one.server.backend, &cluster::Backend::serial)) continue;
     return one.address + " was removed, and has not got its settings back yet";
   }
   if (!has_shard_replicas(pool.spec.consistency)) return {};
@@ -229,7 +229,7 @@ std::optional<std::string> refusal_to_finish(const ReleaseReport& check,
                                              const ReleaseReport& change) {
   const auto is_excused = [&](const ReleaseReport::Problem& problem) {
     if (mutated(ControlMutation::kFinishDespiteProblem)) return true;
-    return std::ranges::count(check.problems, problem.server, &ReleaseReport::Problem::server) != 0;
+    return std::ranges::contains(check.problems, problem.server, &ReleaseReport::Problem::server);
   };
   if (!change.is_late && std::ranges::all_of(change.problems, is_excused)) return std::nullopt;
   return "the release is not finished, because " +
@@ -240,7 +240,7 @@ std::optional<std::string> refusal_to_finish(const ReleaseReport& check,
 std::optional<std::string> refusal_to_release(const ReleasePlan& plan, const ReleasedServer& server,
                                               bool is_primary, const failover::ServerState& seen) {
   const cluster::Origin& origin = seen.mark.origin;
-  if (origin && std::ranges::count(server.origins, origin) == 0 &&
+  if (origin && !std::ranges::contains(server.origins, origin) &&
       !mutated(ControlMutation::kReleaseForeignServer))
     return "has the data of " + to_string(origin, server.origins.front().cluster);
   if (seen.is_loading && !mutated(ControlMutation::kReleaseLoadingServer))

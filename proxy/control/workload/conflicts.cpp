@@ -387,7 +387,7 @@ std::vector<std::string> lease_warnings(const ConflictFinder& change,
     if (use.needs_any(need::kDatabase) || !change.adds_leases(use.keys)) continue;
     const std::string& name = use.command;
     auto& [gets, sets] = gets_and_sets[top_prefix(use.keys.view())];
-    if (base::lower(use.keys.prefix).find("sess") != std::string::npos)
+    if (base::lower(use.keys.prefix).contains("sess"))
       written.insert(quoted_prefix(top_prefix(use.keys.view())));
     if (takes_lease(use)) gets += use.count;
     if (name.starts_with("set") || name == "psetex" || name == "mset") sets += use.count;

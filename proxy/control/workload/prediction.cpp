@@ -31,7 +31,7 @@ void add_conflicts_of_rules(const FleetWorkload& workload, const std::string& na
     if (from == to || !before.contains(from) || !after.contains(to)) continue;
     const ConflictFinder change(before.at(from), after.at(to));
     for (CommandUse& use : uses_in(workload.of(from))) {
-      if (std::ranges::count(rules.examples_of(use.keys), move, route_of) == 0) continue;
+      if (!std::ranges::contains(rules.examples_of(use.keys), move, route_of)) continue;
       use.refusal = change.conflict_of(use);
       if (use.refusal && use.refusal != link::RefusalReason::kCrossPool) conflicts.push_back(use);
     }

@@ -61,8 +61,7 @@ std::vector<WorkloadGossip::Message> WorkloadGossip::on_second(std::span<const u
   if (seconds_++ % kSecondsBetweenSums == 0) {
     for (auto& [name, pool] : sum_.pools) pool.expire(elapsed_ms(kRetentionMs, now_ms));
   }
-  std::erase_if(rounds_,
-                [&](const auto& one) { return std::ranges::count(links, one.first) == 0; });
+  std::erase_if(rounds_, [&](const auto& one) { return !std::ranges::contains(links, one.first); });
   const auto is_due = [this](uint64_t link) { return rounds_[link].begins_at <= seconds_; };
   // The sum has the news already. They go first, or the receiver would count them twice.
   const bool sends_news =

@@ -96,7 +96,7 @@ std::optional<std::string> refusal_for_answers(const control::Fault& fault,
                                                const Targets& targets) {
   if (fault.backends.empty()) return "corrupt and rollback need backends as their target";
   for (const std::string& address : fault.backends) {
-    if (std::ranges::count(targets.replicas, address, &Targets::Replica::address) != 0) continue;
+    if (std::ranges::contains(targets.replicas, address, &Targets::Replica::address)) continue;
     return "corrupt and rollback need a server of a quorum or byzantine pool, and " + address +
            " is none";
   }

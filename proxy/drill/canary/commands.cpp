@@ -117,12 +117,12 @@ Reply read_error(const Operation& operation, std::string_view error, bool is_quo
       {"ASK", "BUSY", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "MISCONF", "MOVED", "NOAUTH",
        "NOPERM", "NOREPLICAS", "OOM", "READONLY", "TRYAGAIN", "WRONGTYPE", "NOT_FOUND",
        "NOT_STORED"});
-  if (error.find("INDETERMINATE") != std::string_view::npos) {
+  if (error.contains("INDETERMINATE")) {
     return no_reply(operation, "INDETERMINATE");
   }
   std::string code = code_of(error);
   const bool is_refusal = is_quorate ? !base::tells_of(error, base::ErrorKind::kOfReply)
-                                     : std::ranges::count(kRefusals, code) != 0;
+                                     : std::ranges::contains(kRefusals, code);
   if (!is_refusal) return no_reply(operation, std::move(code));
   if (base::tells_of(error, base::ErrorKind::kUnavailable)) code = "unavailable";
   if (base::tells_of(error, base::ErrorKind::kTimedOut)) code = "timeout";

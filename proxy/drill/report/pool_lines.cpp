@@ -131,7 +131,7 @@ void describe_losses(const PoolMeasurements& measured, std::vector<ReportLine>& 
   for (const ObservedEvent* loss : measured.losses) {
     if ((loss->is_exact && loss->count == 0) || ++losses > kMaxLossesTold) continue;
     std::string text = loss->text;
-    if (!loss->file.empty() && text.find(loss->file) == std::string::npos) {
+    if (!loss->file.empty() && !text.contains(loss->file)) {
       text += fmt::format("; the writes are in {} at proxy {}", loss->file, loss->member);
     }
     lines.push_back({"lost", std::move(text)});
@@ -193,7 +193,7 @@ std::vector<ReportLine> describe_other_pools(const DrillRecord& record,
   constexpr size_t kMaxPoolsTold = 10;
   std::vector<ReportLine> lines;
   for (const auto& [name, traffic] : observations.pools) {
-    if (std::ranges::count(record.pools, name, &PoolRecord::name) != 0) continue;
+    if (std::ranges::contains(record.pools, name, &PoolRecord::name)) continue;
     const CommandCounts all = traffic.total();
     if (all.errors + all.unknown == 0 && all.longest_us < kNotablePauseUs) continue;
     if (lines.size() == kMaxPoolsTold) {

@@ -181,7 +181,7 @@ struct JunitSuite {
 std::string markdown(std::string_view text) {
   std::string escaped;
   for (const char c : text) {
-    if (std::string_view("\\`*_[]<>|#~&$").find(c) != std::string_view::npos) escaped += '\\';
+    if (std::string_view("\\`*_[]<>|#~&$").contains(c)) escaped += '\\';
     escaped += c;
   }
   return escaped;

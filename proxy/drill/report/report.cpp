@@ -226,6 +226,7 @@ class ReportMaker {
     Observations shown{.events = observations_.events};
     shown.shorten(0, max_events);
     std::vector<std::string> reporters;
+    reporters.reserve(observations_.reporters.size());
     for (const auto& [name, since_ms] : observations_.reporters) reporters.push_back(name);
     return common::write_json(Report{.format = kFormat,
                                      .number = record_.number,

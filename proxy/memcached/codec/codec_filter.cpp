@@ -166,7 +166,7 @@ void CodecFilter::change(wire::BinaryRequest& request, std::optional<link::Clien
   hooked_.opaque = request.opaque;
   hooked_.is_quiet = request.quiet;
   constexpr std::array kStoring{kSet, kAdd, kReplace, kAppend, kPrepend, kIncrement, kDecrement};
-  if (!serves(key, std::ranges::count(kStoring, request.loud) != 0)) return;
+  if (!serves(key, std::ranges::contains(kStoring, request.loud))) return;
   if (!key.has_policy() && !exceeded) return;
   if (const std::string_view name = refused_by_codec(request, feature_of(key)); !name.empty())
     return refuse_command(name, key);

@@ -73,7 +73,7 @@ void CacheReplicas::adopt_shards() {
           .since = shard.since,
           .max_bytes = relay_.memory.share(kCopiesDivisor) / std::max<size_t>(replicas, 1)};
       for (const cluster::BackendId id : shard.replicas) {
-        config.replicas.push_back(server_of(id, std::ranges::count(pool->replicas[i], id) != 0));
+        config.replicas.push_back(server_of(id, std::ranges::contains(pool->replicas[i], id)));
         servers_[id].shard = copies;
         // The handshake shows which commands the replica understands.
         link::Backend& backend = relay_.backends[id];

@@ -76,7 +76,7 @@ MigrationInvalidator::Ticket MigrationInvalidator::on_ended(const Write& write,
   if (!concerns(write)) return 0;
   if (write.kind == Write::Kind::kFlush) {
     // A client's flush_all goes to the targets too, but it may miss one, or cross a copy.
-    if (std::ranges::count(routes_->from.nodes, server) != 0) doubt(server);
+    if (std::ranges::contains(routes_->from.nodes, server)) doubt(server);
     return 0;
   }
   const cluster::BackendId source = routes_->from.owner(write.key);

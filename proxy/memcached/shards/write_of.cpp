@@ -7,9 +7,8 @@ namespace quorate::memcached {
 std::optional<Write> write_of(const wire::TextRequest& request) {
   using enum wire::TextVerb;
   const auto has_flag = [&](std::string_view letters) {
-    return std::any_of(request.words.begin() + 1, request.words.end(), [&](std::string_view word) {
-      return letters.find(word.front()) != std::string_view::npos;
-    });
+    return std::any_of(request.words.begin() + 1, request.words.end(),
+                       [&](std::string_view word) { return letters.contains(word.front()); });
   };
   const auto of_key = [&](Write::Kind kind, bool tells_size = false) {
     Write write{.kind = kind, .key = std::string(request.key())};

@@ -23,8 +23,7 @@ bool is_credential(std::string_view path) {
       "user",    "password",  "users",  "sentinel_user", "sentinel_password", "encrypt_keys",
       "mac_key", "operators", "secret", "second_secret", "observer_secret",   "voter_key",
       "token"};
-  return path.starts_with("tls.") ||
-         std::ranges::count(kKeys, path.substr(path.rfind('.') + 1)) != 0;
+  return path.starts_with("tls.") || std::ranges::contains(kKeys, path.substr(path.rfind('.') + 1));
 }
 
 bool limits_default_user(const config::PoolSettings& pool) {
@@ -34,7 +33,7 @@ bool limits_default_user(const config::PoolSettings& pool) {
   const auto& users = list.value()->users;
   return pool.protocol == config::Protocol::kMemcached
              ? !users.empty()
-             : std::ranges::count(users, "default", &wire::AclUser::name) != 0;
+             : std::ranges::contains(users, "default", &wire::AclUser::name);
 }
 
 /// REQUIRES: both settings come from the same text.
@@ -93,7 +92,7 @@ Renewal plan_renewal(const ConfigSources& running, const SourceFiles& fresh,
       if (fresh.contains(path)) files[path] = fresh.at(path);
     }
     std::string why = try_files(std::move(files));
-    if (!why.empty() && std::ranges::count(renewal.problems, why) == 0)
+    if (!why.empty() && !std::ranges::contains(renewal.problems, why))
       renewal.problems.push_back(std::move(why));
   }
   return renewal;

@@ -140,6 +140,7 @@ std::string exported_policies(cluster::KeyPolicies policies) {
       text += fmt::format("{} = {}\n", list.key, config::toml_of(list.in(policies)));
   }
   std::vector<std::string> ids;
+  ids.reserve(policies.key_ids.size());
   for (const cluster::KeyId id : policies.key_ids)
     ids.push_back(std::string(config::kKeyIdMark) + to_string(id));
   if (ids.empty()) return text;

@@ -43,7 +43,7 @@ uint64_t second_largest(const Range& all, Number number_of) {
 }
 
 bool has_replica(const cluster::ReplicaList& list, cluster::BackendIndex server) {
-  return std::ranges::count(list.all(), server, &cluster::ReplicaList::Place::backend) != 0;
+  return std::ranges::contains(list.all(), server, &cluster::ReplicaList::Place::backend);
 }
 
 size_t bytes_of_name(std::string_view name) { return sizeof(std::string) + name.size(); }
@@ -87,7 +87,7 @@ void ByzantineListing::ask_servers() {
                       {{table_->pool(), 0, backend.incarnation, {}},
                        acceptor::ListKeys{server.cursor, kNamesPerRequest}}});
   }
-  if (std::ranges::count(servers_, Server::State::kAsked, &Server::state) == 0)
+  if (!std::ranges::contains(servers_, Server::State::kAsked, &Server::state))
     end("TRYAGAIN too few backends can be scanned now");
 }
 

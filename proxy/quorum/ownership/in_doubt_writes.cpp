@@ -30,7 +30,7 @@ bool has_queued_publish(const redis::QuorumCommand& command) {
 std::string recorded_form_of(std::string_view reply) {
   wire::RespElement element;
   const bool is_short = wire::RespCursor(reply).read(element) &&
-                        std::string_view(":+$_-").find(element.type) != std::string_view::npos &&
+                        std::string_view(":+$_-").contains(element.type) &&
                         element.text.size() <= acceptor::kMaxRecordedReply;
   return is_short ? element.type + std::string(element.text) : std::string();
 }

@@ -14,7 +14,7 @@ Stop LastStreamIds::resolve(const Command& command, link::Backend& backend, std:
   const Arguments arguments = command.arguments;
   if (command.spec.id != wire::RedisCommand::kXread ||
       !relay_.pools[session.pool].plan->has_shard_replicas() ||
-      std::ranges::count(arguments, "$") == 0 || command.raw.size() > limits::kReadBytes ||
+      !std::ranges::contains(arguments, "$") || command.raw.size() > limits::kReadBytes ||
       error_of_streams(command.spec.id, arguments)) {
     return std::nullopt;
   }

@@ -43,7 +43,7 @@ DispatchResult ScriptKills::send(const Command& command) {
   for (const auto& server : relay_.pools.plan().backends) {
     if (server == nullptr || server->is_placeholder()) continue;
     const bool is_named =
-        std::ranges::count(rules, server->pool, &relay::PrefixPlan::target_pool) != 0;
+        std::ranges::contains(rules, server->pool, &relay::PrefixPlan::target_pool);
     if (server->pool != session.listener_pool && !is_named) continue;
     ++kill->open;
     urgent_.ask(relay_.backends[server->id], std::string(command.raw),

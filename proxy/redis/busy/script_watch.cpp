@@ -23,7 +23,7 @@ constexpr base::Duration kLookAtBlockage = std::chrono::milliseconds(200);
 
 /// A module can make a server answer -BUSY, too, but then names no command that ends it.
 bool tells_of_busy_script(std::string_view reply) {
-  return reply.starts_with("-BUSY ") && reply.find(" KILL") != std::string_view::npos;
+  return reply.starts_with("-BUSY ") && reply.contains(" KILL");
 }
 
 }  // namespace

@@ -8,7 +8,7 @@ namespace {
 
 void add_pattern(std::vector<cluster::ScriptPattern>& patterns,
                  const cluster::ScriptPattern& pattern) {
-  if (std::ranges::count(patterns, pattern) != 0) return;
+  if (std::ranges::contains(patterns, pattern)) return;
   if (patterns.size() < cluster::kMaxScriptPatterns) {
     patterns.push_back(pattern);
   } else if (pattern.user != patterns.front().user) {

@@ -164,7 +164,7 @@ void RenameFilter::write(const Command& command, Rename& rename, std::string_vie
   const std::string value = std::exchange(rename.value, {});
   const std::vector<std::string_view> texts = texts_in_reply(value);
   const std::vector<std::string_view> times = texts_in_reply(expiry);
-  if (std::ranges::count(times, std::string_view("-2")) != 0) return;  // it has just expired
+  if (std::ranges::contains(times, std::string_view("-2"))) return;  // it has just expired
   const auto add = [&](std::initializer_list<std::string_view> words) {
     rename.requests.push_back(wire::encode_command(words));
   };

@@ -195,7 +195,7 @@ bool is_call_to_hide_prefixes(Arguments arguments) {
          (arguments[1] == kCountHidden || arguments[1] == kDrawVisible) && arguments[2] == "0" &&
          arguments[3] == kMaxKeysToWalk &&
          std::ranges::all_of(arguments.subspan(kBeforePrefixes), [](std::string_view prefix) {
-           return std::ranges::count(kReservedKeys, prefix, &ReservedKey::name) != 0;
+           return std::ranges::contains(kReservedKeys, prefix, &ReservedKey::name);
          });
 }
 
@@ -271,7 +271,7 @@ void render_visible_keys(const Core& relay, const Session& session, const Join& 
 
 bool remove_hidden_keys(const PoolPlan& pool, std::string_view keys, std::string& rest) {
   if (!relay::has_reserved_keys(pool)) return false;
-  if (keys.find(cluster::kReservedKeyPrefix) == std::string_view::npos) return false;
+  if (!keys.contains(cluster::kReservedKeyPrefix)) return false;
   std::vector<std::string_view> others;
   wire::RespCursor cursor(keys);
   for (wire::RespElement element; cursor.read(element);) {

@@ -67,7 +67,7 @@ link::ServerDescription PoolServer::description(const Session& session) const {
     const link::ServerDescription& other = backend->description;
     if (other.zone != shared.zone) shared.zone.clear();
     std::erase_if(shared.modules, [&other](const link::ServerModule& module) {
-      return std::ranges::count(other.modules, module.name, &link::ServerModule::name) == 0;
+      return !std::ranges::contains(other.modules, module.name, &link::ServerModule::name);
     });
   }
   return shared;

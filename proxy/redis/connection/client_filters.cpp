@@ -241,7 +241,7 @@ ClientCondition client_condition(ClientField field, std::string_view value) {
   ClientCondition condition{.field = field};
   if (field == ClientField::kFlags || field == ClientField::kCapabilities) {
     for (const char letter : value) {
-      if (condition.value.find(letter) == std::string::npos) condition.value.push_back(letter);
+      if (!condition.value.contains(letter)) condition.value.push_back(letter);
     }
   } else {
     // A user's name is from the configuration. Any other text of this length matches no client.

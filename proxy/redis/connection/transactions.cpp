@@ -132,7 +132,7 @@ Stop Transactions::note_script(const Command& command) {
   if (!decision.refusal.empty()) return replies_.refuse_and_abort(session, decision.refusal);
   // Each script gets its place, but not each of a thousand calls.
   std::vector<ScriptCall>& calls = session.transaction->script_calls;
-  const bool is_listed = std::ranges::count(calls, call->script, &ScriptCall::script) != 0;
+  const bool is_listed = std::ranges::contains(calls, call->script, &ScriptCall::script);
   if (calls.size() < cluster::kMaxScriptPatterns * (is_listed ? 1 : 4))
     calls.push_back(std::move(*call));
   return std::nullopt;

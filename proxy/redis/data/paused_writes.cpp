@@ -24,7 +24,7 @@ Stop PausedWrites::check(const Command& command) {
 bool PausedWrites::may_replicate(const Command& command) const {
   const auto writes = [](std::string_view script) {
     const std::string_view first_line = script.substr(0, script.find('\n'));
-    return !first_line.starts_with("#!") || first_line.find("no-writes") == std::string_view::npos;
+    return !first_line.starts_with("#!") || !first_line.contains("no-writes");
   };
   switch (command.spec.id) {
     case RedisCommand::kEval: return writes(command.arguments[1]);

@@ -11,7 +11,7 @@ void FilterChain::on_plan() {
     if (pools[id] == nullptr) continue;
     const std::vector<Filter*> before = std::exchange(by_pool_[id], {});
     for (Filter* filter : filters_) {
-      if (filter->is_needed(*pools[id]) || std::ranges::count(before, filter) != 0) {
+      if (filter->is_needed(*pools[id]) || std::ranges::contains(before, filter)) {
         by_pool_[id].push_back(filter);
       }
     }

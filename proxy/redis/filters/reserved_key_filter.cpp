@@ -17,7 +17,7 @@ bool names_key_with(const Command& command, std::string_view prefix) {
   // For many keys, one search of the frame is far cheaper than a walk.
   constexpr size_t kManyArguments = 8;
   if (command.arguments.size() > kManyArguments && command.raw.starts_with('*') &&
-      command.raw.find(prefix) == std::string_view::npos) {
+      !command.raw.contains(prefix)) {
     return false;
   }
   const auto has_prefix = [prefix](std::string_view key) { return key.starts_with(prefix); };

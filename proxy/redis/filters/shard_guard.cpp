@@ -37,7 +37,7 @@ bool debugs_replication(Arguments arguments) {
   if (arguments.size() < 2) return false;
   const std::string word = base::lower(arguments[1]);
   // With its options, RELOAD can load an older file.
-  return std::ranges::count(kWords, word) != 0 || (word == "reload" && arguments.size() > 2) ||
+  return std::ranges::contains(kWords, word) || (word == "reload" && arguments.size() > 2) ||
          std::ranges::any_of(arguments, [](std::string_view one) {
            return one.starts_with(cluster::kReservedKeyPrefix);
          });

@@ -51,8 +51,7 @@ bool LeaseWaits::take_reply(Session& session, link::Link& link, std::string_view
 
   link::Backend& backend = relay_.backends.of(link);
   const bool is_by_sha = call && framed.arguments[0] == "EVALSHA";
-  const bool refuses_evalsha =
-      is_by_sha && is_refusal && base::lower(reply).find("evalsha") != std::string::npos;
+  const bool refuses_evalsha = is_by_sha && is_refusal && base::lower(reply).contains("evalsha");
   if (refuses_evalsha) refuses_evalsha_.insert(backend.number());
   if (is_refusal && !refuses_evalsha) {
     // This is no fault of the client, and the status must show it.
@@ -273,7 +272,7 @@ void LeaseWaits::on_plan() {
   refuses_evalsha_.clear();
   relay_.pools.for_each([](PoolRuntime& pool) {
     std::erase_if(pool.counters.lease_fills, [&](const auto& entry) {
-      return std::ranges::count(pool.plan->policies.lease_prefixes, entry.first) == 0;
+      return !std::ranges::contains(pool.plan->policies.lease_prefixes, entry.first);
     });
   });
 }

@@ -29,7 +29,7 @@ void FeedMerger::adopt(const Config& config) {
   remove_if([&](const Feed& feed) {
     if (feed.server == config.primary) return has_missed_view;
     if (is_new_term) return !mutated(MessageMutation::kFormerSourcesStay);
-    return std::ranges::count(config.awaited, feed.server) == 0;
+    return !std::ranges::contains(config.awaited, feed.server);
   });
   if (is_new_term) in_flight_ = 0;
   if (is_new_term && has_source() && mutated(MessageMutation::kPromotionDropsQueue))
@@ -66,11 +66,11 @@ void FeedMerger::remove(cluster::BackendId server) {
 }
 
 bool FeedMerger::has(cluster::BackendId server) const {
-  return is_source(server) || std::ranges::count(joiners_, server, &Feed::server) != 0;
+  return is_source(server) || std::ranges::contains(joiners_, server, &Feed::server);
 }
 
 bool FeedMerger::is_source(cluster::BackendId server) const {
-  return std::ranges::count(sources_, server, &Feed::server) != 0;
+  return std::ranges::contains(sources_, server, &Feed::server);
 }
 
 FeedMerger::Feed* FeedMerger::find(cluster::BackendId server) {

@@ -37,7 +37,7 @@ bool is_about_all_keys(Arguments arguments) {
                                  RedisCommand::kFlushdb, RedisCommand::kSwapdb};
   if (arguments.size() > kBeforeArgv && arguments[0] == "EVAL" && is_hiding_script(arguments[1]))
     arguments = arguments.subspan(kBeforeArgv);
-  return std::ranges::count(kCommands, id_of_command(arguments)) != 0;
+  return std::ranges::contains(kCommands, id_of_command(arguments));
 }
 
 relay::NewRoute refusal_of_route(std::string_view error, bool is_transaction) {

@@ -94,7 +94,7 @@ void WriteFilter::find_counters(const Command& command, bool has_all_keys) {
 void WriteFilter::add_pool_counters(const PoolPlan& listener_pool) {
   const auto add = [this](cluster::PoolId pool) {
     Counter* counter = &relay_.facts.writes->of_pool(pool);
-    if (relay_.pools[pool].plan->has_near_cache() && std::ranges::count(counters_, counter) == 0)
+    if (relay_.pools[pool].plan->has_near_cache() && !std::ranges::contains(counters_, counter))
       counters_.push_back(counter);
   };
   add(listener_pool.id);
@@ -119,12 +119,12 @@ void WriteFilter::add_queued(Session& session) {
   std::vector<Counter*>& queued = session::own_open_writes(session).queued;
   if (queued.size() + counters_.size() > kMaxCountersOfWrite) {
     Counter* generation = &relay_.facts.writes->generation();
-    const bool swaps = std::ranges::count(counters_, generation) != 0;
+    const bool swaps = std::ranges::contains(counters_, generation);
     counters_.assign(swaps ? 1 : 0, generation);
     add_pool_counters(*relay_.pools[session.listener_pool].plan);
   }
   for (Counter* counter : counters_) {
-    if (std::ranges::count(queued, counter) == 0) queued.push_back(counter);
+    if (!std::ranges::contains(queued, counter)) queued.push_back(counter);
   }
 }
 

@@ -130,7 +130,7 @@ std::vector<CrossPoolListings::Source> CrossPoolListings::sources_of(
     if (target.unserved != nullptr) continue;
     const PoolPlan& plan = *relay_.pools[target.pool].plan;
     const bool is_wanted =
-        std::ranges::count(wanted, target) != 0 && has_database(relay_, session, target.pool);
+        std::ranges::contains(wanted, target) && has_database(relay_, session, target.pool);
     const size_t count = plan.is_quorum() ? 1 : plan.nodes.size();
     for (size_t i = 0; i < count; ++i, ++number) {
       if (!is_wanted || (!plan.is_quorum() && !plan.holders.contains(plan.nodes[i]))) continue;

@@ -248,7 +248,7 @@ bool Feeds::is_skipped(const Backend& backend) {
 
 void Feeds::revive(Backend& backend) {
   if (topics_.of_pool(backend.pool()).empty()) return;
-  if (std::ranges::count(shards_.servers_of(backend.pool()), backend.number()) == 0) return;
+  if (!std::ranges::contains(shards_.servers_of(backend.pool()), backend.number())) return;
   const bool was_open = backend.feed().state() != LinkState::kClosed;
   if (!open_feed(backend) || !was_open) return;
   Feed& feed = feed_of(backend);

@@ -47,7 +47,7 @@ bool is_proxy_request(std::string_view line) {
   if (at == std::string_view::npos) return false;
   line.remove_prefix(at + kBehindAddress.size());
   const std::string_view name = line.starts_with('"') ? line.substr(1, line.find('"', 1) - 1) : "";
-  return std::ranges::count(wire::kHiddenSpellings, name) != 0 || is_about_hidden_key(line) ||
+  return std::ranges::contains(wire::kHiddenSpellings, name) || is_about_hidden_key(line) ||
          std::ranges::any_of(kOwnWords,
                              [line](std::string_view words) { return line.starts_with(words); });
 }

@@ -69,7 +69,7 @@ bool ReplicaBroadcasts::asks_for_value(Session& session, link::Link& link, std::
   const auto write = writes.empty() ? writes.end() : writes.find(hash_of_text(key));
   if (write == writes.end()) return false;
   auto& reported_by = write->second.reported_by;
-  if (std::ranges::count(reported_by, link.backend()) != 0 || !link.has_room()) {
+  if (std::ranges::contains(reported_by, link.backend()) || !link.has_room()) {
     writes.erase(write);
     return false;
   }

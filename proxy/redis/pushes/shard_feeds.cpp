@@ -76,7 +76,7 @@ bool ShardFeeds::awaits_handover(Shard& shard, const relay::ShardPlan& plan) {
   if (shard.servers.empty() || shard.servers.front() == plan.primary) return false;
   const cluster::BackendId former = shard.servers.front();
   if (!feeds_.has_events(shard.pool) || !relay_.backends[former].available() ||
-      !shard.merger.is_source(former) || std::ranges::count(shard.servers, plan.primary) == 0) {
+      !shard.merger.is_source(former) || !std::ranges::contains(shard.servers, plan.primary)) {
     return false;
   }
   if (!shard.handover) ping_next(shard.handover.emplace(Handover{{former, plan.primary}}));
@@ -184,7 +184,7 @@ void ShardFeeds::on_feed_lost(const link::Backend& backend) {
   if (shard == nullptr) return;
   servers_[backend.number()] = {.shard = shard};
   shard->merger.remove(backend.number());
-  if (shard->handover && std::ranges::count(shard->handover->servers, backend.number()) != 0)
+  if (shard->handover && std::ranges::contains(shard->handover->servers, backend.number()))
     shard->handover->servers.clear();
   relay_.turn.wake_at(relay_.turn.now());  // the relay may be in the middle of adopting a plan
 }

@@ -205,7 +205,7 @@ void Subscriptions::on_time() {
 }
 
 bool Subscriptions::needs(uint32_t pool) {
-  return std::ranges::count(orphans_, pool, &Orphan::pool) != 0;
+  return std::ranges::contains(orphans_, pool, &Orphan::pool);
 }
 
 }  // namespace quorate::redis

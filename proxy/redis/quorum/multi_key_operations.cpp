@@ -105,7 +105,7 @@ void MultiKeyOperations::wake_waiters() {
 }
 
 bool MultiKeyOperations::has_any_in(cluster::PoolId pool) const {
-  return std::ranges::count(waiting_parts_, pool, &Parts::pool) != 0;
+  return std::ranges::contains(waiting_parts_, pool, &Parts::pool);
 }
 
 }  // namespace quorate::redis

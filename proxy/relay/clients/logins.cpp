@@ -52,7 +52,7 @@ uint64_t Logins::source_of(const Session& session, std::string_view user) const 
 }
 
 bool Logins::is_repeated(uint64_t source, std::string_view password) const {
-  return std::ranges::count(wrong_, std::pair(source, wire::sha256_hex(password))) > 0;
+  return std::ranges::contains(wrong_, std::pair(source, wire::sha256_hex(password)));
 }
 
 Logins::Verdict Logins::admit(Session& session, std::string_view user, std::string_view password) {

@@ -19,7 +19,7 @@ void MarkerTracker::adopt(const AckTracker::Config& config, bool is_new_primary_
   }
   const bool has_gap = config.view - view_ > 1 && !mutated(MarkerMutation::kSkippedResync);
   std::erase_if(feeds_, [&](const Feed& feed) {
-    return std::ranges::count(config.awaited, feed.replica) == 0;
+    return !std::ranges::contains(config.awaited, feed.replica);
   });
   if (is_new_primary_term || has_gap) {
     for (Feed& feed : feeds_) feed = {feed.replica};

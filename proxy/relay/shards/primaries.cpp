@@ -36,7 +36,7 @@ void Primaries::adopt(const PoolPlan* before, const PoolPlan& plan, Changes& cha
     }
     if (shard->is_switching_over != old.is_switching_over) servers_[old.primary].last_asked = {};
     for (const cluster::BackendId reader : before->replicas[place]) {
-      if (reader != shard->primary && std::ranges::count(shard->awaited, reader) == 0) {
+      if (reader != shard->primary && !std::ranges::contains(shard->awaited, reader)) {
         changes.dropped.push_back(reader);
       }
     }

@@ -91,7 +91,7 @@ bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
   waiting_.set_primary(*primary_, max_bytes);
   for (const cluster::BackendId replica : std::exchange(awaited_, plan.awaited)) {
     const bool awaits_pong = replica == plan.primary && former_primary() != nullptr;
-    if (std::ranges::count(awaited_, replica) == 0 && !awaits_pong) {
+    if (!std::ranges::contains(awaited_, replica) && !awaits_pong) {
       core_.closer.give_up(core_.backends[replica].ack_feed());
     }
   }

@@ -16,7 +16,7 @@ bool add_details(std::string& details, std::string_view more) {
     const auto enclosed = [&](std::string_view text) {
       return std::string(kSeparator).append(text).append(kSeparator);
     };
-    if (enclosed(details).find(enclosed(item)) != std::string::npos) continue;
+    if (enclosed(details).contains(enclosed(item))) continue;
     if (!details.empty()) details.append(kSeparator);
     details.append(details.size() + item.size() <= kMaxBytes ? item : kFull);
   }

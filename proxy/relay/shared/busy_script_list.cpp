@@ -58,7 +58,7 @@ bool BusyScriptList::allow_locally(std::string_view pool, std::string_view name)
   cluster::allow_script(local_, pool, name);
   // The cluster may be about to get a record that is gone here, so it must get a withdrawal, too.
   for (const BusyScripts& record : before) {
-    if (std::ranges::count(local_, record.id, &BusyScripts::id) == 0)
+    if (!std::ranges::contains(local_, record.id, &BusyScripts::id))
       local_.push_back({record.id, record.pool, record.backend, 0, {}});
   }
   ++version_;

@@ -37,7 +37,7 @@ bool takes_deletes(const ServingPlan& plan, cluster::PoolId pool, cluster::Backe
   const BackendPlan* backend = plan.find_backend(id);
   if (backend == nullptr || backend->pool != pool || backend->is_placeholder()) return false;
   const PoolPlan& own = *plan.pools[pool];
-  const auto has_it = [id](const auto& ids) { return std::ranges::count(ids, id) != 0; };
+  const auto has_it = [id](const auto& ids) { return std::ranges::contains(ids, id); };
   return own.replays_deletes() && std::ranges::none_of(own.replicas, has_it) &&
          std::ranges::none_of(own.shards, has_it, &ShardPlan::replicas);
 }
@@ -219,7 +219,7 @@ void KeptDeletes::move_purges(const Plan& plan, cluster::BackendId id, Server& s
   const PoolPlan& before = *server.plan->pools[server.pool];
   const PoolPlan& pool = *plan->pools[server.pool];
   const auto is_home = [](const PoolPlan& of, cluster::BackendId one) {
-    return std::ranges::count(homes_of(of), one) != 0;
+    return std::ranges::contains(homes_of(of), one);
   };
   // A migration may have copied the old values to any server. A new primary has them, too.
   const bool has_migrated =

@@ -94,6 +94,9 @@ class Packages(PackageTest):
             read(prefix, "lib/systemd/system/quorate.service"),
         )
         self.assertNotIn(".symtab", self.must("readelf", "-S", f"{prefix}/bin/quorate"))
+        # It needs neither the compiler nor the source tree.
+        for library in re.findall(r"=> (\S+)", self.must("ldd", f"{prefix}/bin/quorate")):
+            self.assertRegex(library, f"^({prefix}|/usr/lib|/lib)/")
 
         text, address = on_loopback(read(self.folder, "root/etc/quorate/quorate.toml"), self.redis())
         config = self.write("root/etc/quorate/quorate.toml", text)
@@ -157,7 +160,9 @@ class Packages(PackageTest):
         names = re.findall(r"(?m)^\| (\S+) \|", read(released("LIBRARIES.md")))
         self.assertEqual([one["name"] for one in sbom["components"]], names)
         for one in sbom["components"]:
-            self.assertRegex(one["purl"], r"^pkg:deb/debian/[\w.%-]+@[\w.%~-]+\?arch=\w+&distro=debian-\d+&upstream=")
+            debian = r"deb/debian/[\w.%-]+@[\w.%~-]+\?arch=\w+&distro=debian-\d+&upstream="
+            self.assertRegex(one["purl"], rf"^pkg:({debian}|generic/gcc@\d\d\.[\d.]+#lib)")
+        self.assertIn("libstdc++", "".join(names))
         chart = self.must(kubernetes_program("helm"), "show", "chart", released("*.tgz"))
         self.assertIn(f"\nversion: {self.version()}\n", chart)
 
@@ -188,7 +193,7 @@ class Packages(PackageTest):
             self.assertEqual(image[key] or None, built[key] or None)
         root = self.check_image_serves(name, image)
         if is_optimized():
-            self.assertLessEqual(size_of(root), 24 << 20)  # the libraries vary with Debian's updates
+            self.assertLessEqual(size_of(root), 26 << 20)  # the libraries vary with Debian's updates
 
 
 class Tarball(UpgradeTest, PackageTest):

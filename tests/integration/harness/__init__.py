@@ -43,7 +43,7 @@ CLIENT_PROGRAMS = os.path.join(SOURCE, "tests", "integration", "clients", "progr
 MiB = 1 << 20
 
 # Reasons for a skip. Each reason says what the case needs.
-NEEDS_NPM_CLIENTS = "needs the npm clients: install nodejs and npm, and run `make deps-test`"
+NEEDS_NPM_CLIENTS = "needs the npm clients: run `make deps-test`"
 NEEDS_REDIS_PY = "needs redis-py: install python3-redis"
 NEEDS_ROOT = "needs the rights of root"
 

@@ -24,10 +24,10 @@ class OtherSystems(Test):
         return done
 
     def test_make_lists_the_missing_programs_and_does_not_call_apt(self):
-        done = self.make("run", ["ninja", "pkg-config", "clang++", "ld.lld"])
+        done = self.make("run", ["g++", "cmake", "pkg-config", "clang++-22", "ld.lld-22"])
         self.assertNotEqual(done.returncode, 0)
-        self.assertIn("These programs are missing: cmake redis-server\n", done.stderr)
-        done = self.make("deps", ["cmake", "redis-server"])
+        self.assertIn("These programs are missing: ninja redis-server\n", done.stderr)
+        done = self.make("deps", ["ninja", "redis-server"])
         self.assertEqual((done.returncode, done.stderr), (0, ""))
 
     def test_cmake_lists_all_missing_libraries_at_once_with_packages_that_make_deps_installs(self):
@@ -38,7 +38,7 @@ class OtherSystems(Test):
         self.assertEqual(done.stderr.count("CMake Error"), 1, done.stderr)
         installed = set(re.findall(r"\S+-dev", self.make("deps", []).stderr))
         listed = set(re.findall(r"\S+-dev", done.stderr))
-        self.assertEqual(listed ^ installed, {"libhttp-parser-dev", "zlib1g-dev", "dpkg-dev"})
+        self.assertEqual(listed ^ installed, {"libhttp-parser-dev", "zlib1g-dev", "dpkg-dev", "libc6-dev"})
 
     def test_a_source_that_calls_fmt_join_includes_its_header(self):
         """Debian's fmt has it in format.h, and fmt 11 only in ranges.h."""

@@ -68,9 +68,9 @@ RouteResult discover_route(const EndpointUrl& url, base::Duration timeout) {
       url.protocol == cluster::Protocol::kRedis && url.sentinel_name.empty();
   const std::string info = may_be_anything ? server_info(url, timeout) : "";
   // Redis says "redis_mode", and Valkey "server_mode".
-  if (!url.sentinel_name.empty() || info.find("_mode:sentinel") != std::string::npos)
+  if (!url.sentinel_name.empty() || info.contains("_mode:sentinel"))
     return route_by_sentinels(url, login_of(url), timeout);
-  if (info.find("_mode:cluster") != std::string::npos)
+  if (info.contains("_mode:cluster"))
     return route_to_cluster(url.addresses, greetings_of(url), timeout);
   return route_to_any(url.addresses, url.protocol, greetings_of(url), timeout);
 }

@@ -33,18 +33,18 @@ base::Result<EndpointUrl, std::string> parse_endpoint_url(std::string_view url) 
   if (const size_t at = rest.rfind('@'); at != std::string_view::npos) {
     std::string_view login = rest.substr(0, at);
     // As for redis-cli, a single word is the password.
-    if (login.find(':') != std::string_view::npos) {
+    if (login.contains(':')) {
       endpoint.user = base::percent_decoded(base::cut_at(login, ':'));
     }
     endpoint.password = base::percent_decoded(login);
     rest.remove_prefix(at + 1);
   }
-  if (!is_sentinel && rest.find('?') != std::string_view::npos)
+  if (!is_sentinel && rest.contains('?'))
     return refuse("the URL has options after a ?; remove them, and use those of --help");
   const char* port = is_sentinel ? ":26379" : scheme == "redis" ? ":6379" : ":11211";
   for (std::string_view hosts = base::cut_at(rest, '/'); !hosts.empty();) {
     std::string host(base::cut_at(hosts, ','));
-    if (host.ends_with(']') || host.find(':') == std::string::npos) host += port;
+    if (host.ends_with(']') || !host.contains(':')) host += port;
     const auto address = config::parse_address(host);
     if (!address) return refuse("the endpoint's address is not of the form host:port");
     endpoint.addresses.push_back(address.value());

@@ -70,7 +70,7 @@ class SentinelRoute final : public Route {
       const auto address =
           address_from(other.text_of("ip"), other.text_of("port"), addresses_.front().tls);
       if (address && addresses_.size() < kMaxSentinels &&
-          std::ranges::count(addresses_, *address) == 0) {
+          !std::ranges::contains(addresses_, *address)) {
         addresses_.push_back(*address);
       }
     }

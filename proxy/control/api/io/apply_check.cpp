@@ -61,6 +61,7 @@ void ChangeApi::check_apply(const admin::ApplyCheckRequest& plan, const config::
     if (phase_ == Phase::kStopping) return;
     if (!needs->ok()) return answer(409, invalid_json(needs->error()));
     std::vector<ServerCheck::Survey> surveys;
+    surveys.reserve(plan.migrations.size());
     for (const std::string& body : plan.migrations) surveys.push_back(early_survey(body, *start));
     // A dry run may come before the other proxies have reloaded the same file.
     server_check_.check(

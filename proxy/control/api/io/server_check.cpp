@@ -55,7 +55,7 @@ config::BackendSettings settings_of_server(const config::PoolSettings& pool,
 /// A server that has just left its shard refuses writes until the leader has released it.
 bool is_being_released(const cluster::Pool& pool, const std::string& address) {
   return std::ranges::any_of(pool.shards, [&](const cluster::Shard& shard) {
-    return std::ranges::count(shard.managed, address, &cluster::ManagedServer::address) > 0;
+    return std::ranges::contains(shard.managed, address, &cluster::ManagedServer::address);
   });
 }
 
@@ -92,9 +92,9 @@ ServerCheck::Failure inspect_new_server(const cluster::ClusterMap& map,
     return {};
   const std::string why = failure_text(found.problem);
   const bool is_absent =
-      !is_mismatch(why) && (base::tells_of(found.problem, base::ErrorKind::kCannotConnect) ||
-                            why.find("LOADING") != std::string::npos ||
-                            base::tells_of(why, base::ErrorKind::kNoAnswerWithin));
+      !is_mismatch(why) &&
+      (base::tells_of(found.problem, base::ErrorKind::kCannotConnect) || why.contains("LOADING") ||
+       base::tells_of(why, base::ErrorKind::kNoAnswerWithin));
   add_advice_on_tls(server.address, pool.limits.connect_timeout, found);
   return {address + " fails its check: " + failure_text(found.problem), is_absent};
 }

@@ -36,6 +36,7 @@ std::string discovery_questions(const config::PoolSettings& pool) {
 
 std::vector<ServerAddress> seeds_of(const config::PoolSettings& pool) {
   std::vector<ServerAddress> seeds;
+  seeds.reserve(pool.backends.size());
   for (const config::BackendSettings& backend : pool.backends) {
     seeds.push_back({backend.address.host, backend.address.port});
   }

@@ -27,7 +27,7 @@ std::vector<std::string> sorted_ips_of(const addrinfo* found) {
 Lookup in_one_family(const Lookup& lookup) {
   if (!lookup.ok()) return lookup;
   std::vector<std::string> v4 = lookup.value();
-  std::erase_if(v4, [](const std::string& ip) { return ip.find(':') != std::string::npos; });
+  std::erase_if(v4, [](const std::string& ip) { return ip.contains(':'); });
   return v4.empty() ? lookup.value() : v4;
 }
 

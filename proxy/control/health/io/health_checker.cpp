@@ -183,8 +183,8 @@ void HealthChecker::schedule_after(const ProbeResult& result) {
   set_timer(result.backend, found->second);
   // A dead node of a Redis Cluster redirects nobody, so its failover must not wait for a request.
   if (!result.answered && pool.by_slot && found->second.facts().is_idle &&
-      std::ranges::count(pool.nodes, result.backend) != 0 &&
-      std::ranges::count(pool.without_slots, result.backend) == 0) {
+      std::ranges::contains(pool.nodes, result.backend) &&
+      !std::ranges::contains(pool.without_slots, result.backend)) {
     discoverer_.hint(pool.name);
   }
   const base::ErrorKind kind = result.failure.kind;
@@ -312,8 +312,8 @@ void HealthChecker::on_probe(const ProbeResult& result) {
   upcalls_.on_probe(result);  // first, because the result may change the map at once
   note_address(result);
   if (result.order != 0) {
-    const bool refused_only = result.backend >= kForeignBackend &&
-                              result.failure.text.find("NOAUTH") != std::string::npos;
+    const bool refused_only =
+        result.backend >= kForeignBackend && result.failure.text.contains("NOAUTH");
     membership_->on_probe({.probe = result.order,
                            .answered = result.answered || refused_only,
                            .undecided = result.undecided && !refused_only,

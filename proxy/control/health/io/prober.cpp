@@ -428,8 +428,8 @@ void Prober::judge(Probe& probe, std::string_view reply) {
 /// -UNKILLABLE if the script has written. No other command tells that. When the kill is due, sends
 /// the command that fits.
 void Prober::ask_if_killable(Probe& probe, std::string busy_reply) {
-  const bool is_eval = busy_reply.find("SCRIPT KILL") != std::string::npos;
-  const bool is_function = busy_reply.find("FUNCTION KILL") != std::string::npos;
+  const bool is_eval = busy_reply.contains("SCRIPT KILL");
+  const bool is_function = busy_reply.contains("FUNCTION KILL");
   std::string request(redis::kProbe);
   if (is_eval || is_function) {
     request.clear();

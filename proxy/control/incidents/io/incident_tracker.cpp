@@ -376,7 +376,7 @@ const IncidentList& IncidentTracker::fresh_incidents() {
   }
   debouncer_.on_findings(assess(situation, shares_), !has_caught_up_, situation.now_ms, batch_);
   readiness_.on_incidents(incidents(), situation);
-  const bool has_error = std::ranges::count(batch_.lines, EventLevel::kError, &LogLine::level) != 0;
+  const bool has_error = std::ranges::contains(batch_.lines, EventLevel::kError, &LogLine::level);
   publish();
   if (debouncer_.is_first_start() && has_caught_up_) follow_first_start(situation.plan, has_error);
   common::set_first_start(debouncer_.is_first_start());
@@ -399,7 +399,7 @@ void IncidentTracker::follow_first_start(const relay::ServingPlan& plan, bool ha
   };
   const std::vector<Incident>& active = incidents().active;
   const bool serves = std::ranges::none_of(plan.backends, is_unchecked) &&
-                      std::ranges::count(active, Severity::kDown, &Incident::severity) == 0;
+                      !std::ranges::contains(active, Severity::kDown, &Incident::severity);
   const bool is_well = serves && std::ranges::all_of(plan.pools, is_healthy) &&
                        std::ranges::none_of(active, is_of_start, &Incident::kind);
   if (is_well || (has_served_ && has_error) || !from_.topology.refused_pools().empty()) {

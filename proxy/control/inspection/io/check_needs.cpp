@@ -95,7 +95,7 @@ class CheckedServer {
 bool is_exec_refused(CheckedServer& server) {
   if (!server.ask({wire::own_spelling("MULTI")}).is_ok()) return false;
   const wire::RespTree reply = server.ask({wire::own_spelling("EXEC")});
-  return reply.is_error("ERR unknown") || reply.text.find("NOPERM") != std::string::npos;
+  return reply.is_error("ERR unknown") || reply.text.contains("NOPERM");
 }
 
 std::string glob_of_prefix(std::string_view prefix) {
@@ -242,7 +242,7 @@ class NeedsChecker {
   void try_memcached(Server& server) {
     const std::string text = connect(server).memcached_settings();
     const auto lacks = [&](const char* name) {
-      return text.find(fmt::format("STAT {} no\r\n", name)) != std::string::npos;
+      return text.contains(fmt::format("STAT {} no\r\n", name));
     };
     if (needs_.is_new && keeps_copies(consistency()) && lacks("flush_enabled"))
       server.refuse("refuses flush_all, which a replica needs: start it without -F");
@@ -470,7 +470,7 @@ class NeedsChecker {
     for (size_t i = 0; i < names.size() && server.refusal.empty(); ++i) {
       const wire::RespTree type = wire::tree_of(replies[i]);
       // The pool's clients cannot use a key to which the proxy has no right.
-      if (type.is_error("NOPERM") && type.text.find("key") != std::string::npos) continue;
+      if (type.is_error("NOPERM") && type.text.contains("key")) continue;
       require_for_scan(server, "TYPE", type);
       const std::string& key = names[i].text;
       if (keys::is_reserved(key) || pool_of_prefix(change_.after.spec, key) != pool_.name) continue;
@@ -562,7 +562,7 @@ class NeedsChecker {
             fmt::format("{} has {}, which does not follow the keys that migrate", server.address,
                         named_index(index)));
       } else if (server.address == change_.before.search_server && next != servers_.end() &&
-                 std::ranges::count(next->indexes, index.name, &SearchIndex::name) == 0) {
+                 !std::ranges::contains(next->indexes, index.name, &SearchIndex::name)) {
         server.refuse(
             fmt::format("has {}, and a migration copies no index: run its FT.CREATE at {} first",
                         named_index(index), next->address));

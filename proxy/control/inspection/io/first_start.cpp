@@ -57,8 +57,7 @@ void sample_database(client::BlockingClient& server, KeySample& sample, size_t c
 void sample_redis(KeySample& sample, bool is_in_shard) {
   auto server = client::log_in(sample.server, config::Protocol::kRedis, kSampleReplyTimeout);
   const std::string refusal = server.ok() ? "" : server.cause()->text;
-  sample.refuses_login =
-      refusal.starts_with("NOAUTH") || refusal.find("password") != std::string::npos;
+  sample.refuses_login = refusal.starts_with("NOAUTH") || refusal.contains("password");
   const wire::RespTree reply = server.ask({"INFO"});
   const redis::Info info(reply.text);
   const ServerFacts facts = facts_in(info);

@@ -107,8 +107,7 @@ std::string inspect_quorum_server(client::BlockingClient& connection,
 std::string inspect_cache_server(client::BlockingClient& connection,
                                  const config::PoolSettings& pool,
                                  const config::BackendSettings& backend) {
-  if (connection.exchange("stats settings\r\n").find("STAT flush_enabled no\r\n") !=
-      std::string::npos) {
+  if (connection.exchange("stats settings\r\n").contains("STAT flush_enabled no\r\n")) {
     return "refuses flush_all, which a replica needs: start it without -F";
   }
   const auto mark = read_mark(connection, config::Protocol::kMemcached);

@@ -191,7 +191,7 @@ void CacheConnection::require_abilities() {
     throw keys::Error(endpoint_.name +
                       " cannot list its keys: that needs the text protocol of memcached 1.6.10");
   }
-  if (stats("settings").find("STAT cas_enabled no\r\n") != std::string::npos)
+  if (stats("settings").contains("STAT cas_enabled no\r\n"))
     throw keys::Error(endpoint_.name + " has no CAS, which a copy needs: start it without -C");
   list([](const std::string&) { return false; });
 }

@@ -45,7 +45,7 @@ CacheCopier::CacheCopier(const MigrationSite& site, std::shared_ptr<keys::Cancel
       nodes_(site.servers.size()) {
   const auto is_replica = [&](cluster::BackendId id) {
     return std::ranges::any_of(site.pool->shards, [id](const relay::ShardPlan& shard) {
-      return std::ranges::count(shard.replicas, id) != 0;
+      return std::ranges::contains(shard.replicas, id);
     });
   };
   for (size_t index = 0; index < nodes_.size(); ++index) {

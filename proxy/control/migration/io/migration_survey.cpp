@@ -50,8 +50,7 @@ uint64_t direct_writers(std::string_view clients, const OrphanFinder& server) {
   while (!clients.empty()) {
     const std::string_view line = base::cut_at(clients, '\n');
     const size_t field = line.find(" cmd=");
-    if (field == std::string_view::npos || line.find(" name=q:") != std::string_view::npos)
-      continue;
+    if (field == std::string_view::npos || line.contains(" name=q:")) continue;
     std::string_view selected = line.substr(std::min(line.find(" db="), field) + 4);
     const auto database = base::parse_integer<uint32_t>(base::cut_at(selected, ' '));
     if (database && !server.covers(*database)) continue;

@@ -34,7 +34,7 @@ void PolicyReporter::on_plan() {
     }
     // A key that has left both the file and the map is retired, and no rollout may bring it back.
     for (const cluster::KeyId id : config::ids_of_entries(own->leaving_keys)) {
-      if (std::ranges::count(pool.spec.policies.key_ids, id) != 0) keys_.back().ids.push_back(id);
+      if (std::ranges::contains(pool.spec.policies.key_ids, id)) keys_.back().ids.push_back(id);
     }
   }
 }

@@ -12,7 +12,7 @@ void BusyScriptTracker::share(member::Membership& membership, base::Instant now)
   const cluster::ClusterMap& map = topology_.map();
   const relay::BusyScriptList::Records local = list_.local();
   std::erase_if(proposals_, [&](const auto& one) {
-    return std::ranges::count(local, one.first, &cluster::BusyScripts::id) == 0;
+    return !std::ranges::contains(local, one.first, &cluster::BusyScripts::id);
   });
   for (const cluster::BusyScripts& record : local) {
     // Older proxies know no users, so they get a record for all users. A record that is_running
