@@ -19,6 +19,7 @@
 #include "proxy/control/changes/operator_command.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/process/status/pool_export.h"
+#include "tests/unit/effort.h"
 
 namespace quorate::control {
 namespace {
@@ -177,7 +178,7 @@ TEST_CASE("apply never spreads keys that share a server before and after it") {
     return ring.nodes.size() > 1 && ring.placement.is_sharded(key);
   };
   OneDifference pool(agreed_settings().back());
-  for (size_t pair = 0; pair < files.size() * files.size(); ++pair) {
+  for (size_t pair = 0; pair < files.size() * files.size(); pair += test::stride()) {
     CAPTURE(pair);
     const config::Settings& from = files[pair / files.size()];
     const config::Settings& to = files[pair % files.size()];
