@@ -12,7 +12,7 @@ endif()
 cmake_path(GET QUORATE_GCC_FOLDER FILENAME gcc_version)
 if(NOT gcc_version VERSION_GREATER_EQUAL 16)
   message(FATAL_ERROR "quorate needs GCC 16, but ${gcc} has the version \"${gcc_version}\". "
-    "With micromamba, `make deps` installs it into build-servers/bin.")
+    "On Debian with micromamba, `make deps` installs it. Then delete ${CMAKE_BINARY_DIR}.")
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 22)
