@@ -275,7 +275,8 @@ class OneClient(Test):
 
     @slow
     def test_an_mset_of_63_mb_takes_less_than_three_times_its_size_and_gives_it_back(self):
-        proxy = self.pool("256MiB")
+        # The command and its reservation take 172 MiB. With the idle program, that must stay below 3/4 of this.
+        proxy = self.pool("288MiB")
         before = proxy.resident()
         pairs = b"".join(bulks(key, "v") for key in "abcdefghij")
         with Resp(proxy.address(), 120) as client:
