@@ -195,7 +195,7 @@ void log_line(spdlog::level::level_enum level, std::string_view event,
       append_value(line, field.value);
     }
   }
-  logger->log(level, "{}", line);
+  logger->log(level, spdlog::string_view_t(line));
 }
 
 void log(spdlog::level::level_enum level, std::string_view event,
