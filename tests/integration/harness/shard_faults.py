@@ -187,7 +187,10 @@ class FaultsTest(ShardsTest):
         """Waits until the map and the server agree that `replica` has a copy of `primary`."""
 
         def replicates():
-            seen = info(replica)
+            try:
+                seen = info(replica)
+            except EOFError:  # the fencing of a former primary may close every connection
+                return False
             return (
                 seen.get("master_link_status") == "up"
                 and seen["master_replid"] == info(primary)["master_replid"]
