@@ -1,11 +1,11 @@
 #include "proxy/cli/backup/retention.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>
-#include <ctime>
+#include <chrono>
+#include <format>
 #include <functional>
 #include <string_view>
 
@@ -39,10 +39,8 @@ std::string series_of(const admin::ClusterReply& cluster, const std::string& poo
 }
 
 std::string backup_time(int64_t unix_ms) {
-  const std::time_t seconds = unix_ms / 1000;
-  std::tm utc{};
-  ::gmtime_r(&seconds, &utc);
-  return fmt::format("{:%Y%m%dT%H%M%S}.{:03}Z", utc, unix_ms % 1000);
+  return std::format("{:%Y%m%dT%H%M%S}Z",
+                     std::chrono::sys_time(std::chrono::milliseconds(unix_ms)));
 }
 
 std::optional<BackupName> parse_backup_name(const std::string& file) {

@@ -1,7 +1,6 @@
 #include "proxy/cli/debug/debug_zip_command.h"
 
 #include <fcntl.h>
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <minizip/zip.h>
 #include <sys/mman.h>
@@ -9,10 +8,12 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <csignal>
 #include <cstdint>
 #include <cstring>
 #include <ctime>
+#include <format>
 #include <functional>
 #include <future>
 #include <ostream>
@@ -152,16 +153,16 @@ int run_debug_zip(const DebugZipOptions& options, std::ostream& out, std::ostrea
     err << "quorate: " << kNotToTerminal << "\n";
     return kExitUsage;
   }
-  const std::tm now = fmt::gmtime(std::time(nullptr));
-  const std::string folder = fmt::format("quorate-debug-{:%Y%m%dT%H%M%SZ}", now);
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  const std::string folder = std::format("quorate-debug-{:%Y%m%dT%H%M%SZ}", now);
   // The parts are asked for together, so that a frozen proxy costs one timeout.
   std::vector<std::future<DebugText>> asked;
   for (const DebugPart& part : kDebugParts) {
     asked.push_back(
         std::async(std::launch::async, fetch_debug_part, std::cref(options), std::cref(part)));
   }
-  std::string index = fmt::format(
-      "The proxy at {} on {:%Y-%m-%d %H:%M:%S} UTC, collected by quorate {}.\n"
+  std::string index = std::format(
+      "The proxy at {} on {:%F %T} UTC, collected by quorate {}.\n"
       "Secrets, keys, values, the names of clients and the log are left out.\n\n",
       options.admin, now, kVersion);
   std::vector<ZipEntry> entries;

@@ -1,6 +1,5 @@
 #include "proxy/cli/playground/controller.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -119,7 +118,8 @@ void Controller::say(const std::string& text) {
   const std::time_t now = std::time(nullptr);
   std::tm local{};
   ::localtime_r(&now, &local);
-  event_log_.push_back(fmt::format("{:%H:%M:%S}  {}", local, text));
+  event_log_.push_back(
+      fmt::format("{:02}:{:02}:{:02}  {}", local.tm_hour, local.tm_min, local.tm_sec, text));
 }
 
 std::vector<std::string> Controller::take_event_log() { return std::exchange(event_log_, {}); }

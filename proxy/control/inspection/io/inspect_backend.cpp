@@ -1,11 +1,9 @@
 #include "proxy/control/inspection/io/inspect_backend.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <atomic>
-#include <ctime>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -18,6 +16,7 @@
 #include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/error.h"
+#include "consensus/base/format.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/blocking_socket.h"
 #include "proxy/client/endpoints.h"
@@ -288,8 +287,8 @@ std::string tls_text(const tls::Peer& peer) {
   if (peer.version.empty()) return "-";
   const std::string agreed = peer.version + " " + peer.cipher;
   if (!peer.certificate) return agreed + ", not verified";
-  const std::time_t expiry = peer.certificate->not_after.time_since_epoch().count();
-  return fmt::format("{}, expires {:%F}", agreed, fmt::gmtime(expiry));
+  const std::string expiry = base::format_date(peer.certificate->not_after);
+  return agreed + ", expires " + expiry.substr(0, expiry.find(' '));
 }
 
 }  // namespace quorate::control
