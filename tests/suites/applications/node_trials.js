@@ -76,7 +76,7 @@ const trials = {
   },
 
   async 'connect-redis'() {
-    const { RedisStore } = require('connect-redis');
+    const { RedisStore } = await import('connect-redis');
     const store = new RedisStore({ client: await nodeRedis() });
     const call = (method, ...given) => promisify(store[method]).call(store, ...given);
     for (const number of numbers) {
