@@ -89,8 +89,9 @@ bool Site::commit(const cluster::Change& change) {
   auto next = std::make_shared<cluster::ClusterMap>(*map);
   if (!cluster::apply(*next, map->index + 1, change)) return false;
   if (!map->pools.empty()) {
-    const cluster::Shard& shard = shard_in(next);
-    const Server& primary = server_of(next, shard.primary.backend);
+    const Map changed = next;
+    const cluster::Shard& shard = shard_in(changed);
+    const Server& primary = server_of(changed, shard.primary.backend);
     count_change(scheduler, shard_in(map), shard);
     cases.on_commit(pool_in(next));
     oracle.note_losses(pool_in(map).losses, pool_in(next).losses, primary);
