@@ -37,7 +37,7 @@ make deps           install the packages for building, on Debian 12 or 13; deps-
 make clean          delete all build folders
 endef
 
-# `make deps` puts GCC, CMake and Node.js into the first folder if the system's are too old.
+# build-servers/bin has GCC, CMake and Node.js if the system's are too old. See .ci/install.
 # Debian has nutcracker and haproxy in /usr/sbin, which is only in the PATH of root.
 export PATH := $(CURDIR)/build-servers/bin:$(PATH):/usr/sbin
 # The tests need Redis 7.0. On Debian 13, `make deps-test` unpacks it there.

@@ -98,7 +98,7 @@ part_newest() {
   rm -rf "$tools" build-newest
   .ci/install newest
   [[ -e $tools ]] || { skip "newest: micromamba"; return; }
-  triplet=$(g++ -print-multiarch)
+  triplet=$(uname -m)-linux-gnu
   flags="--sysroot=/ -idirafter /usr/include/$triplet -B/usr/lib/$triplet"
   micromamba list -p "$tools" | grep -E '^ *(gxx|cmake|fmt|spdlog) '
   CC=$tools/bin/gcc CXX=$tools/bin/g++ CFLAGS=$flags CXXFLAGS=$flags \
