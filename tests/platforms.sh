@@ -79,7 +79,6 @@ part_image() {
 }
 
 part_arm64() {
-  build release quorate
   new_debian bookworm
   add_user
   as_user ".ci/install arm64
@@ -87,8 +86,7 @@ part_arm64() {
     cmake --preset release --toolchain conf/cmake/arm64.cmake
     cmake --build build --target quorate unit_tests
     ctest --test-dir build --output-on-failure --no-tests=error -j $(nproc) -R ^unit/"
-  QUORATE=build/quorate ARM64_ROOT=$SYSTEM ARM64_QUORATE=$SYSTEM$HOME_OF_SOURCES/build/quorate \
-    tests/run_integration arm64_soak
+  ARM64_ROOT=$SYSTEM ARM64_QUORATE=$SYSTEM$HOME_OF_SOURCES/build/quorate integration arm64_soak
   delete_debian
 }
 

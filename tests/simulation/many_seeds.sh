@@ -1,18 +1,18 @@
 #!/bin/sh
-# many_seeds.sh PROGRAM FROM COUNT [OPTION...]
-# Spreads the seeds over all cores. Each process stops at its first violation and prints the seed.
+# many_seeds.sh PROGRAM FROM SECONDS [OPTION...]
+# Runs seeds on all cores for this time. Each process stops at its first violation and prints the seed.
 set -eu
 program=$1
 from=$2
-count=$3
+seconds=$3
 shift 3
 jobs=$(nproc)
-share=$(( (count + jobs - 1) / jobs ))
+share=$((seconds * 10000))  # more than a core can run
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 pids=
 for job in $(seq 1 "$jobs"); do
-  "$program" --seeds "$share" --from $(( from + (job - 1) * share )) "$@" > "$folder/$job" 2>&1 &
+  "$program" --seeds "$share" --from $((from + (job - 1) * share)) --seconds "$seconds" "$@" > "$folder/$job" 2>&1 &
   pids="$pids $!"
 done
 failed=0

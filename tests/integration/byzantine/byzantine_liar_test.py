@@ -30,7 +30,7 @@ class Lies(ByzantineTest):
         self.addCleanup(self.liar.close)
         self.correct = [self.redis() for _ in range(3)]
         self.members = self.in_front_of([self.liar, *self.correct])
-        self.draw = random.Random(int(os.environ.get("SEED", "1")))
+        self.draw = random.Random(int(os.environ.get("QUORATE_SEED", "1")))
         with Resp(self.members[0].proxy.address()) as client:
             self.assertEqual(client.ask_all([("SET", key, key) for key in LISTED]), [b"OK"] * len(LISTED))
         self.load = self.record(

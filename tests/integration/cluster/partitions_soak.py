@@ -14,12 +14,12 @@ from cluster.partitions import PartitionsTest, is_ready, serves
 from harness.histories import CERTAINLY_NOT, Record
 
 SECONDS = float(os.environ.get("QUORATE_SECONDS", "600"))
-SEED = int(os.environ.get("SEED", "1"))
+SEED = int(os.environ.get("QUORATE_SEED", "1"))
 
 
 class Soak(PartitionsTest):
     def suffer(self):
-        print(f"      SEED={SEED}")
+        print(f"      QUORATE_SEED={SEED}")
         draw = random.Random(SEED)
         links = [*itertools.combinations(self.members, 2), *itertools.product(self.members, self.servers)]
         load = Record(

@@ -28,7 +28,7 @@ def file_of(cell):
 
 
 def main():
-    cells = list(matrix(int(os.environ.get("SEED", "0"))))
+    cells = list(matrix(int(os.environ.get("QUORATE_SEED", "0"))))
     chosen = [cell for cell in cells if all(set(word.split(",")) & set(cell) for word in sys.argv[1:])]
     if os.environ.get("QUORATE_RESUME"):
         chosen = [

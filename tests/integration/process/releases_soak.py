@@ -57,7 +57,7 @@ class Soak(Faults):
     def test_two_releases_serve_together_and_the_cluster_is_upgraded(self):
         self.links = Links()
         self.addCleanup(self.links.close)
-        self.draw = random.Random(int(os.environ.get("SEED", "1")))
+        self.draw = random.Random(int(os.environ.get("QUORATE_SEED", "1")))
         self.servers = [self.redis() for _ in range(5)]
         pool = {"backends": [one.address for one in self.servers], "consistency": "quorum", "replicas": 3}
         self.all = self.found("abc", pool, self.links)

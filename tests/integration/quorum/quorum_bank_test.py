@@ -53,7 +53,7 @@ class BankUnderFaults(MovesTest, NetworkTest):
         self.wait_until_the_same([server.server for server in self.servers], seconds=120)
 
     def open_bank(self):
-        self.draw = random.Random(int(os.environ.get("SEED", "1")))
+        self.draw = random.Random(int(os.environ.get("QUORATE_SEED", "1")))
         self.addCleanup(sys.setswitchinterval, sys.getswitchinterval())
         sys.setswitchinterval(0.0002)  # a busy clerk must not delay the relay
         self.links = Links()

@@ -22,7 +22,7 @@ class Soak(Faults):
     def test_everything_at_once(self):
         self.links = Links()
         self.addCleanup(self.links.close)
-        self.draw = random.Random(int(os.environ.get("SEED", "1")))
+        self.draw = random.Random(int(os.environ.get("QUORATE_SEED", "1")))
         self.servers = [self.redis() for _ in range(5)]
         self.all = self.found(
             "abc",

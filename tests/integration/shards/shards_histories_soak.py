@@ -19,7 +19,7 @@ from harness.resp import Resp
 from harness.shard_network import NetworkTest
 from quorum.soak_faults import CLIENTS, Faults
 
-SEED = int(os.environ.get("SEED", "1"))
+SEED = int(os.environ.get("QUORATE_SEED", "1"))
 
 
 class Soak(Faults, NetworkTest):
@@ -149,7 +149,7 @@ class Soak(Faults, NetworkTest):
         return len(digests) == 1
 
     def test_everything_at_once(self):
-        print(f"      SEED={SEED}")
+        print(f"      QUORATE_SEED={SEED}")
         self.draw = random.Random(SEED)
         self.found_behind_links(
             3, 3 - SEED % 2, ("--enable-debug-command", "yes"), consistency="all", busy_timeout="1s"

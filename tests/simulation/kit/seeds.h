@@ -4,6 +4,7 @@
 //
 //   PROGRAM --seed N [--verbose]       one world; the last line: `seed=… trace=…` and the counts
 //   PROGRAM --seeds COUNT [--from N]   many worlds; the last line has the totals
+//       [--seconds N]                  begins no further world after this time
 //       [--twice]                      runs each seed twice; the traces must be equal
 //       [--traces]                     a line for each seed, to be compared between compilers
 //       [--allow-zero]                 a count of zero is not a failure
@@ -12,6 +13,7 @@
 
 #include <malloc.h>
 
+#include <chrono>
 #include <csignal>
 #include <cstdint>
 #include <cstdio>
@@ -55,8 +57,8 @@ class SeedRunner {
   int run(int argc, char** argv) {
     if (!parse(argc, argv)) {
       std::fprintf(stderr,
-                   "usage: %s --seed N [--verbose] | --seeds COUNT [--from N] [--twice] [--traces] "
-                   "[--allow-zero] [--reaches CASE]%s\n",
+                   "usage: %s --seed N [--verbose] | --seeds COUNT [--from N] [--seconds N] "
+                   "[--twice] [--traces] [--allow-zero] [--reaches CASE]%s\n",
                    argv[0], simulation_.options.c_str());
       return 2;
     }
@@ -119,6 +121,7 @@ class SeedRunner {
     std::vector<uint64_t> total(simulation_.names.size());
     uint64_t events = 0;
     uint64_t traces = 0;
+    const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(seconds_);
     for (uint64_t i = 0; i < seeds_; ++i) {
       const Outcome outcome = world(from_ + i);
       if (!outcome.violation.empty()) {
@@ -134,6 +137,7 @@ class SeedRunner {
       for (size_t what = 0; what < total.size(); ++what) total[what] += outcome.counts[what];
       events += outcome.events;
       traces = fnv_step(traces, outcome.trace);
+      if (seconds_ != 0 && std::chrono::steady_clock::now() >= end) break;
     }
     bool complete = true;
     for (size_t i = 0; i < total.size(); ++i) {
@@ -143,8 +147,8 @@ class SeedRunner {
       std::printf("never happened: %.*s\n", static_cast<int>(name.size()), name.data());
     }
     if (simulation_.report) simulation_.report();
-    std::printf("seeds=%llu..%llu traces=%016llx%s\n", number(from_), number(from_ + seeds_ - 1),
-                number(traces), listed(events, total).c_str());
+    std::printf("seeds=%llu..%llu traces=%016llx%s\n", number(from_), number(seed_), number(traces),
+                listed(events, total).c_str());
     return complete || allow_zero_;
   }
 
@@ -163,6 +167,8 @@ class SeedRunner {
         if (!read(from_)) return false;
       } else if (word == "--seeds") {
         if (!read(seeds_)) return false;
+      } else if (word == "--seconds") {
+        if (!read(seconds_)) return false;
       } else if (word == "--from") {
         if (!read(from_)) return false;
       } else if (word == "--reaches" && value != nullptr) {
@@ -190,7 +196,8 @@ class SeedRunner {
   const Simulation& simulation_;
   uint64_t from_ = 1;
   uint64_t seeds_ = 1;
-  uint64_t seed_ = 0;  ///< the current seed
+  uint64_t seconds_ = 0;  ///< 0 for no limit
+  uint64_t seed_ = 0;     ///< the current seed
   std::string wanted_case_;
   bool has_reached_ = false;
   bool one_ = false;
