@@ -26,10 +26,21 @@ void remove_local_file(const std::string& path) {
   if (error) throw Error(path + ": " + error.message());
 }
 
+/// Returns true for a connection string of rclone, as in `:s3,secret_access_key=word:bucket`.
+bool has_parameters(const std::string& path) {
+  const size_t colon = path.find(':', 1);
+  return colon != std::string::npos && path.find(',') < colon;
+}
+
 }  // namespace
 
 BackupStore::BackupStore(CommandRun& run) : run_(run) {
   if (!is_remote()) return;
+  if (has_parameters(run_.options.store)) {
+    throw Error(
+        "the remote has parameters, which may be secrets, and the log and `ps` would show them. "
+        "Put them into rclone.conf, or into variables such as RCLONE_S3_ENDPOINT");
+  }
   scratch_ = scratch_path() + "-XXXXXX";
   if (::mkdtemp(scratch_.data()) == nullptr)
     throw Error(scratch_ + ": " + std::generic_category().message(errno));

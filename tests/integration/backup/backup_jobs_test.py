@@ -94,6 +94,14 @@ class S3(JobsTest):
         os.chmod(path, 0o755)
         self.options = ["--rclone", path]
 
+    def test_a_remote_with_parameters_is_refused_and_not_shown(self):
+        self.found_pool()
+        self.options = ["--rclone", "/bin/echo"]
+        for self.store in ":s3,secret_access_key=hunter2:bucket", "s3,endpoint='http://a',session_token=hunter2:bucket":
+            for verb in "backup", "restore":
+                self.refused(done := self.job(verb), "the remote has parameters")
+                self.assertNotIn("hunter2", done.stdout + done.stderr)
+
     @slow
     def test_old_backups_expire_only_after_the_upload_was_downloaded_intact(self):
         bucket = ObjectStore(self)

@@ -32,6 +32,7 @@ class Rendered(ChartTest):
             f"{VOLUME},{S3}": "either",
             "backup.rclone.path=bucket/a:b": "must name a remote",
             "backup.rclone.path=s3:bucket": "needs backup.rclone.configSecret",
+            r"backup.rclone.path=:s3\,secret_access_key=word:bucket": "takes no parameters",
             f"{VOLUME},auth.enabled=false,pool.users=a": "backup.user",
         }.items():
             self.assertIn(reason, self.template(values).stderr)
