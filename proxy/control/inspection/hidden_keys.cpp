@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "consensus/base/format.h"
@@ -84,8 +85,9 @@ std::vector<KeySample> servers_to_sample(const config::Settings& settings,
     return {};
   }
   std::vector<KeySample> samples;
-  for (size_t i = 0; i < std::min(pool.backends.size(), kMaxSampledServers); ++i) {
-    const config::BackendSettings& server = pool.backends[i];
+  // A few servers show a wrong ring. But any shard may have a Sentinel, or its replica first.
+  const size_t limit = pool.has_shards() ? pool.backends.size() : kMaxSampledServers;
+  for (const config::BackendSettings& server : pool.backends | std::views::take(limit)) {
     KeySample sample{.server = server, .foreign_databases = foreign_databases_of(settings, server)};
     if (!server.spare && !sample.foreign_databases.contains(server.database()))
       samples.push_back(std::move(sample));

@@ -48,7 +48,7 @@ std::vector<KeySample> servers_to_sample(const config::Settings& settings,
 /// A cache whose ring changes with each ejection only gets a warning. So does a pool that
 /// `may_have_served`, unless the ring looks for several keys at an empty server, and no server fits
 /// the ring. Otherwise a Redis that refuses the login stops the pool too. So does a
-/// sampled shard whose first server a Sentinel manages, or is the replica of a later one.
+/// shard whose first server a Sentinel manages, or is the replica of a later one.
 FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_have_served,
                                     const std::vector<KeySample>& samples);
 

@@ -264,22 +264,25 @@ class Init(ShardsTest):
         primary = self.full()
         replica = self.replica_of(primary)
 
-        def status_with(*servers):
+        def status_with(*shards):
             folder = f"new-{len(self.proxies)}"
             self.ok(self.init(primary, "--consistency", "all", "--dir", folder))
             with open(path := self.path(f"{folder}/quorate.toml")) as file:
-                text = file.read().rpartition("backends = ")[0] + f"backends = [{[one.address for one in servers]}]"
+                text = file.read().rpartition("backends = ")[0]
+            text += f"backends = {[[one.address for one in shard] for shard in shards]}"
             proxy = self.quorate_with(self.write(path, text), ready=False)
             status = lambda: run(QUORATE, "status", "--admin", proxy.admin).stdout
             wait_until(lambda: "remove the cause" in status(), "the refusal")
             return status()
 
-        self.assertIn("List the primary first", status_with(replica, primary))
+        self.assertIn("List the primary first", status_with([replica, primary]))
         self.assertEqual(info(replica)["role"], "slave")
         self.run_flags = ["--allow-hidden-keys"]  # it does not allow this
         with Resp(primary.address) as sentinel:
             sentinel.ask("SUBSCRIBE", "__sentinel__:hello")
-            self.assertIn("a Sentinel still manages", status_with(primary, replica))
+            self.assertIn("a Sentinel still manages", status_with([primary, replica]))
+            others = [[self.shard_server()] for _ in range(16)]
+            self.assertIn("a Sentinel still manages", status_with(*others, [primary, replica]))
 
     @slow
     def test_the_file_of_a_trial_keeps_its_edits_and_takes_its_secrets_to_all_hosts(self):
@@ -304,6 +307,18 @@ class Init(ShardsTest):
             printed = self.ok(run(hosts.shell[0], host, "set -e;", words, env=hosts.env))
             self.assertIn(f'member = "{member}"', printed)
             self.assertNotIn(self.folder, printed)
+
+    @slow
+    def test_a_new_file_keeps_the_secret_of_this_host_only_if_the_host_is_one_of_its_proxies(self):
+        hosts = Hosts(self)
+        hosts.redis("10.0.1.1:6379", 'save ""\n')
+        secret = "s" * 64
+        self.ok(run(*hosts.shell, f"echo {secret} > /etc/quorate/secret", env=hosts.env))
+        for folder, proxies, is_kept in ("own", HOSTS, True), ("other", [*HOSTS[1:], "10.0.0.4"], False):
+            words = f"quorate init 10.0.1.1:6379 --consistency all --dir {self.path(folder)} --proxy"
+            self.ok(run(*hosts.shell, words, ",".join(proxies), env=hosts.env))
+            with open(self.path(f"{folder}/secret")) as file:
+                self.assertEqual(file.read().strip() == secret, is_kept)
 
 
 if __name__ == "__main__":
