@@ -2,7 +2,7 @@
 
 import base64
 
-from harness import Test, main, slow, wait_until
+from harness import HOST, QUORATE, Test, free_port, main, run, slow, wait_until
 from harness.guides import Reader
 from harness.hosts import HOSTS, Hosts
 from harness.moving_load import MovingLoad, redis_at
@@ -54,10 +54,34 @@ class SharedFile(Test):
         shell.must("for host in 10.0.0.1 10.0.0.2; do echo other | ssh $host tee /etc/quorate/password; done")
         self.assertIn("proxy c keeps its pool.main.password", apply(text, "--dry-run"))
         shell.must("for host in 10.0.0.1 10.0.0.2; do echo word | ssh $host tee /etc/quorate/password; done")
+        # The third host reads its file for the plan, and then hangs in the reload.
+        shell.must(f"ssh 10.0.0.3 'rm {FILE}; mkfifo -m 644 {FILE}'")
+        (shell.folder / "new/quorate.toml").write_text(text + "max_clients = 555\n")
+        shell.must(f"for host in 10.0.0.1 10.0.0.2; do ssh $host tee {FILE} < new/quorate.toml; done")
+        shell.must(f"ssh 10.0.0.3 tee {FILE} < new/quorate.toml > /dev/null 2>&1 &")
+        self.refused(shell.run("quorate apply --yes"), "proxy c has not answered, and may not have reloaded")
         shell.must("ssh 10.0.0.3 systemctl stop quorate")
         self.assertIn("proxy c is left out", apply(text + "max_clients = 777\n"))
         shell.must("ssh 10.0.0.2 quorate diff")
         load.check()
+
+    def test_a_member_that_found_itself_by_a_name_reloads_while_dns_fails(self):
+        self.preload("fake_dns", FAKE_DNS_FILE=self.write("hosts", HOST))
+        text = f"""[admin]
+            listen = "{HOST}:{free_port()}"
+            [cluster]
+            data_dir = "{self.path('data')}"
+            secret = "{'s' * 64}"
+            bootstrap = ["a=own.invalid:{free_port()}"]
+            [pool.p]
+            protocol = "redis"
+            listen = "{HOST}:{free_port()}"
+            backends = ["{self.redis().address}"]
+            """
+        proxy = self.quorate_with(self.write("quorate.toml", text))
+        self.write("hosts", "")
+        self.write("quorate.toml", text + "max_clients = 777\n")
+        self.assertIn("777", self.ok(run(QUORATE, "reload", "--admin", proxy.admin, env=self.env)))
 
 
 if __name__ == "__main__":

@@ -110,6 +110,7 @@ class Debian(PackageTest):
             self.hang,
             self.hold_the_socket,
             self.found_a_cluster,
+            self.grow_a_trial,
             self.purge,
         ):
             step()
@@ -177,6 +178,33 @@ class Debian(PackageTest):
         self.check_inside_serves()
         self.upgrade()
         wait_until(lambda: self.attempt("quorate status --strict").returncode == 0, "all to be well")
+
+    def grow_a_trial(self):
+        """The first host of tutorials/three-hosts.md. The other two never start."""
+        for host in "10.0.0.1", "10.0.1.1", "10.0.2.1":
+            self.must("nsenter", "-n", "-t", self.init, "ip", "address", "add", f"{host}/32", "dev", "lo")
+        copy = "tar -C hosts -c --owner=root --group=quorate --mode=g=rX,o= . | tar -C /etc/quorate -x"
+        self.inside(
+            f"""systemctl stop quorate; rm -r /var/lib/quorate; mkdir /root/trial; cd /root/trial
+            for host in 10.0.1.1 10.0.2.1; do
+              redis-server --bind $host --protected-mode no --save '' --daemonize yes
+              until redis-cli -h $host ping; do sleep 0.1; done
+            done
+            quorate init 10.0.1.1:6379 10.0.2.1:6379
+            quorate run quorate.toml > quorate.log 2>&1 & trial=$!
+            until redis-cli -e -p 6380 set kept yes; do sleep 0.1; done
+            quorate init --proxy 10.0.0.1,10.0.0.2,10.0.0.3 --listen 0.0.0.0:6380 --dir hosts
+            {copy}
+            kill $trial; wait $trial
+            mv -T data /var/lib/quorate
+            systemctl restart quorate"""
+        )
+        self.check_inside_serves()
+        self.assertEqual(self.inside("redis-cli -p 6380 get kept"), "yes")
+        self.inside(f"cd /root/trial; sed -i s/:6380/:6381/ hosts/quorate.toml; {copy}; quorate apply --yes")
+        self.check_inside_serves(6381)
+        self.inside("systemctl reload quorate; quorate upgrade")
+        self.check_inside_serves(6381)
 
     def purge(self):
         self.inside("dpkg --purge quorate")
