@@ -2,7 +2,8 @@
 
 import base64
 
-from harness import HOST, QUORATE, Test, free_port, main, run, slow, wait_until
+from harness import HOST, QUORATE, free_port, main, run, slow, wait_until
+from harness.cluster import ClusterTest
 from harness.guides import Reader
 from harness.hosts import HOSTS, Hosts
 from harness.moving_load import MovingLoad, redis_at
@@ -13,9 +14,16 @@ protocol = "redis"
 listen = "127.0.0.1:6381"
 backends = [{ address = "10.0.4.1:6379", password = "word" }]
 """
+# The file becomes a FIFO with its text, for the plan, and then a FIFO whose writer stays silent.
+HANG_IN_SECOND_READ = """cd /etc/quorate
+mv quorate.toml text; mkfifo -m 644 quorate.toml silent
+exec 3<> quorate.toml 4<> silent; cat text >&3
+{ while read -t 0 -u 3; do sleep 0.01; done; mv silent quorate.toml; exec sleep 60 3>&-; } &
+echo $! > /run/writer
+"""
 
 
-class SharedFile(Test):
+class SharedFile(ClusterTest):
     @slow
     def test_the_service_of_a_trial_grows_and_apply_reloads_all_hosts(self):
         hosts = Hosts(self)
@@ -36,10 +44,13 @@ class SharedFile(Test):
         load.check(allows_errors=True)  # the first proxy has restarted
         load.move(*(redis_at(f"{host}:6380", "word") for host in HOSTS[:2]))
 
-        def apply(text, *flags):
+        def copy(text):
             (shell.folder / "new/quorate.toml").write_text(text)
             for host in HOSTS:
                 shell.must(f"ssh {host} tee {FILE} < new/quorate.toml")
+
+        def apply(text, *flags):
+            copy(text)
             return shell.must(f"quorate apply --yes {' '.join(flags)} 2>&1")
 
         text = (shell.folder / "new/quorate.toml").read_text()
@@ -54,12 +65,10 @@ class SharedFile(Test):
         shell.must("for host in 10.0.0.1 10.0.0.2; do echo other | ssh $host tee /etc/quorate/password; done")
         self.assertIn("proxy c keeps its pool.main.password", apply(text, "--dry-run"))
         shell.must("for host in 10.0.0.1 10.0.0.2; do echo word | ssh $host tee /etc/quorate/password; done")
-        # The third host reads its file for the plan, and then hangs in the reload.
-        shell.must(f"ssh 10.0.0.3 'rm {FILE}; mkfifo -m 644 {FILE}'")
-        (shell.folder / "new/quorate.toml").write_text(text + "max_clients = 555\n")
-        shell.must(f"for host in 10.0.0.1 10.0.0.2; do ssh $host tee {FILE} < new/quorate.toml; done")
-        shell.must(f"ssh 10.0.0.3 tee {FILE} < new/quorate.toml > /dev/null 2>&1 &")
-        self.refused(shell.run("quorate apply --yes"), "proxy c has not answered, and may not have reloaded")
+        copy(text + "max_clients = 555\n")
+        shell.must(f"ssh 10.0.0.3 bash {self.write('hang.sh', HANG_IN_SECOND_READ)} > /dev/null 2>&1")
+        self.assertIn("proxy c has not answered, and may not have reloaded", shell.run("quorate apply --yes").stderr)
+        shell.must(f"ssh 10.0.0.3 'rm {FILE}; kill $(cat /run/writer)'")
         shell.must("ssh 10.0.0.3 systemctl stop quorate")
         self.assertIn("proxy c is left out", apply(text + "max_clients = 777\n"))
         shell.must("ssh 10.0.0.2 quorate diff")
