@@ -12,6 +12,10 @@ namespace {
 
 using Reader = std::unique_ptr<redisReader, decltype(&redisReaderFree)>;
 
+/// The arrays around a value. hiredis 0.14 has this bound itself, but 1.0 has none, and the
+/// destructor of a deep tree would overflow the stack.
+constexpr int kMaxDepth = 8;
+
 /// Without `functions`, the reader builds nothing.
 Reader reader_of(std::string_view bytes, redisReplyObjectFunctions* functions) {
   Reader reader(redisReaderCreateWithFunctions(functions), redisReaderFree);
@@ -26,6 +30,8 @@ base::Result<size_t, std::string> first_reply_size(redisReader& reader) {
   if (redisReaderGetReply(&reader, &reply) != REDIS_OK) {
     return base::Failure{std::string(reader.errstr)};
   }
+  if (reader.ridx > kMaxDepth)
+    return base::Failure{std::string("the arrays are nested too deeply")};
   return reply == nullptr ? 0 : fed - (reader.len - reader.pos);
 }
 
@@ -43,7 +49,9 @@ struct TreeBuilder {
 RespTree* add_node(const redisReadTask* task, RespTree node) noexcept {
   auto& builder = *static_cast<TreeBuilder*>(task->privdata);
   if (task->parent == nullptr) return &(builder.root = std::move(node));
-  if (++builder.elements > TreeBuilder::kMaxElements) return nullptr;
+  int depth = 0;
+  for (const redisReadTask* above = task->parent; above != nullptr; above = above->parent) ++depth;
+  if (depth > kMaxDepth || ++builder.elements > TreeBuilder::kMaxElements) return nullptr;
   return &static_cast<RespTree*>(task->parent->obj)->elements.emplace_back(std::move(node));
 }
 

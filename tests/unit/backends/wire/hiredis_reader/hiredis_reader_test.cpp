@@ -37,6 +37,7 @@ TEST_CASE("hostile lengths and nesting make hiredis neither allocate nor crash")
     CHECK_FALSE(hiredis_reply_size(broken).ok());
     CHECK_FALSE(parse_with_hiredis(broken).has_value());
   }
+  CHECK_FALSE(parse_with_hiredis(deep + ":1\r\n").has_value());
   for (const char* other : {"$1\r\nabc", ":1x\r\n", "+OK\r\n+OK\r\n"}) {
     CHECK_FALSE(parse_with_hiredis(other).has_value());
   }
