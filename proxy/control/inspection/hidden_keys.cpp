@@ -62,7 +62,9 @@ std::string problem_with_roles(const std::vector<KeySample>& samples) {
       return "a Sentinel still manages " + shown_address_of(first) +
              ", and would undo a failover. Send SENTINEL REMOVE to each Sentinel first";
     }
-    if (first.is_replica && !sample.is_replica && !sample.keys.empty()) {
+    const bool has_keys =
+        sample.is_only_for_roles ? !sample.is_silent && !sample.is_empty : !sample.keys.empty();
+    if (first.is_replica && !sample.is_replica && has_keys) {
       return fmt::format(
           "{} would become the primary, but it is a replica, and may lack writes of {}. List the "
           "primary first",
@@ -85,12 +87,17 @@ std::vector<KeySample> servers_to_sample(const config::Settings& settings,
     return {};
   }
   std::vector<KeySample> samples;
-  // A few servers show a wrong ring. But any shard may have a Sentinel, or its replica first.
-  const size_t limit = pool.has_shards() ? pool.backends.size() : kMaxSampledServers;
-  for (const config::BackendSettings& server : pool.backends | std::views::take(limit)) {
+  for (const config::BackendSettings& server :
+       pool.backends | std::views::take(kMaxSampledServers)) {
     KeySample sample{.server = server, .foreign_databases = foreign_databases_of(settings, server)};
     if (!server.spare && !sample.foreign_databases.contains(server.database()))
       samples.push_back(std::move(sample));
+  }
+  // A few servers show a wrong ring. But any shard may have a Sentinel, or list its replica first.
+  if (!pool.has_shards() || pool.protocol != config::Protocol::kRedis) return samples;
+  for (const config::BackendSettings& server :
+       pool.backends | std::views::drop(kMaxSampledServers)) {
+    if (!server.spare) samples.push_back({.server = server, .is_only_for_roles = true});
   }
   return samples;
 }

@@ -18,6 +18,7 @@ namespace quorate::control {
 struct KeySample {
   config::BackendSettings server{};
   std::set<uint32_t> foreign_databases{};  ///< those of other backends at the same address
+  bool is_only_for_roles = false;          ///< the server is not asked for its keys
   bool is_silent = false;                  ///< the server has not listed its keys
   bool refuses_login = false;
   bool has_mark = false;            ///< a cluster has marked the server's data

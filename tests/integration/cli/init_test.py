@@ -276,12 +276,13 @@ class Init(ShardsTest):
             return status()
 
         self.assertIn("List the primary first", status_with([replica, primary]))
+        others = [[self.shard_server()] for _ in range(20)]  # more than the start samples keys of
+        self.assertIn("List the primary first", status_with(*others, [replica, primary]))
         self.assertEqual(info(replica)["role"], "slave")
         self.run_flags = ["--allow-hidden-keys"]  # it does not allow this
         with Resp(primary.address) as sentinel:
             sentinel.ask("SUBSCRIBE", "__sentinel__:hello")
             self.assertIn("a Sentinel still manages", status_with([primary, replica]))
-            others = [[self.shard_server()] for _ in range(16)]
             self.assertIn("a Sentinel still manages", status_with(*others, [primary, replica]))
 
     @slow

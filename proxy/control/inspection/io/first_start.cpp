@@ -1,7 +1,9 @@
 #include "proxy/control/inspection/io/first_start.h"
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
+#include <deque>
 #include <functional>
 #include <future>
 #include <memory>
@@ -27,6 +29,7 @@ constexpr size_t kSampledKeysOfOtherDatabase = 100;
 constexpr uint32_t kMaxSampledDatabases = 16;
 constexpr size_t kMaxSamplePages = 20;
 constexpr size_t kMaxSampledPools = 16;  // at a time
+constexpr size_t kMaxThreadsOfPool = 16;
 constexpr std::chrono::seconds kSampleReplyTimeout{1};
 constexpr std::chrono::seconds kSampleTimeout{2};
 
@@ -75,7 +78,7 @@ void sample_redis(KeySample& sample, bool is_in_shard) {
   std::string request;
   redis::ask_for_mark(request);
   sample.has_mark = redis::mark_in(server.exchange(request)).has_value();
-  if (!select_database(server, sample.server.database())) return;
+  if (sample.is_only_for_roles || !select_database(server, sample.server.database())) return;
   sample_database(server, sample, kSampledKeys);
   sample.keys_of_own_database = sample.keys.size();
   if (!server.ok() && sample.keys.empty()) sample.is_silent = true;
@@ -168,7 +171,7 @@ std::vector<KeySample> sample_databases(const config::PoolSettings& pool,
 
 using Sampler = decltype(&sample_node);
 
-/// The samples of one pool. Each node has a thread, which owns all that it uses.
+/// The samples of one pool. Each node has a task, which owns all that it uses.
 class PoolSampling {
  public:
   PoolSampling(const config::PoolSettings& pool, const std::vector<KeySample>& servers,
@@ -179,10 +182,18 @@ class PoolSampling {
     std::map<std::string, std::vector<KeySample>> nodes;
     for (const KeySample& one : servers) nodes[one.server.shard_name()].push_back(one);
     for (auto& entry : nodes) {
-      std::packaged_task<std::vector<KeySample>()> task(
+      const bool is_only_for_roles = entry.second.front().is_only_for_roles;
+      Task task(
           [node = std::move(entry.second), settings, sampler] { return sampler(*settings, node); });
       results_.push_back(task.get_future());
-      threads_.emplace_back(std::move(task));
+      auto& tasks = queue_->tasks;
+      tasks.insert(is_only_for_roles ? tasks.end() : tasks.begin(), std::move(task));
+    }
+    while (threads_.size() < std::min(nodes.size(), kMaxThreadsOfPool)) {
+      threads_.emplace_back([queue = queue_] {
+        for (size_t at = queue->next++; at < queue->tasks.size(); at = queue->next++)
+          queue->tasks[at]();
+      });
     }
   }
 
@@ -190,25 +201,34 @@ class PoolSampling {
   /// Returns the backends that collect() has not heard.
   const std::set<std::string>& unchecked() const { return unchecked_; }
 
-  /// Leaves a thread behind if DNS or a slow server blocks it. Must be called once.
+  /// Leaves the threads behind if DNS or a slow server blocks one. Must be called once.
   std::vector<KeySample> collect(std::chrono::steady_clock::time_point deadline) {
     std::vector<KeySample> samples;
-    for (size_t i = 0; i < threads_.size(); ++i) {
-      if (results_[i].wait_until(deadline) != std::future_status::ready) {
-        threads_[i].detach();
+    bool is_late = false;
+    for (auto& result : results_) {
+      if (result.wait_until(deadline) != std::future_status::ready) {
+        is_late = true;
         continue;
       }
-      threads_[i].join();
-      for (KeySample& one : results_[i].get()) {
+      for (KeySample& one : result.get()) {
         if (!one.is_silent) unchecked_.erase(one.server.name);
         samples.push_back(std::move(one));
       }
     }
+    queue_->next = queue_->tasks.size();
+    for (std::thread& thread : threads_) is_late ? thread.detach() : thread.join();
     return samples;
   }
 
  private:
+  using Task = std::packaged_task<std::vector<KeySample>()>;
+  struct Queue {
+    std::deque<Task> tasks;  ///< those that sample keys come first
+    std::atomic<size_t> next = 0;
+  };
+
   const config::PoolSettings& pool_;
+  std::shared_ptr<Queue> queue_ = std::make_shared<Queue>();
   std::set<std::string> unchecked_;
   std::vector<std::future<std::vector<KeySample>>> results_;
   std::vector<std::thread> threads_;
