@@ -154,7 +154,7 @@ backup:
   # A PersistentVolumeClaim that you have created, so that it outlives the release.
   existingClaim: ""
   rclone:
-    path: ""  # REMOTE:BUCKET/FOLDER
+    path: ""  # REMOTE:BUCKET/FOLDER, without parameters such as ,key=value
     # A Secret with the key `rclone.conf`, which defines REMOTE. Its keys become files in /run/secrets/rclone.
     configSecret: ""
     # The image needs cp, a static /usr/local/bin/rclone, and /etc/ssl/certs/ca-certificates.crt.

@@ -28,19 +28,19 @@ void remove_local_file(const std::string& path) {
 
 /// Returns true for a connection string of rclone, as in `:s3,secret_access_key=word:bucket`.
 bool has_parameters(const std::string& path) {
-  const size_t colon = path.find(':', 1);
-  return colon != std::string::npos && path.find(',') < colon;
+  const std::string remote = path.substr(0, path.find_first_of(":/", 1));
+  return remote.find('=', remote.find(',')) != std::string::npos;
 }
 
 }  // namespace
 
 BackupStore::BackupStore(CommandRun& run) : run_(run) {
-  if (!is_remote()) return;
   if (has_parameters(run_.options.store)) {
     throw Error(
         "the remote has parameters, which may be secrets, and the log and `ps` would show them. "
         "Put them into rclone.conf, or into variables such as RCLONE_S3_ENDPOINT");
   }
+  if (!is_remote()) return;
   scratch_ = scratch_path() + "-XXXXXX";
   if (::mkdtemp(scratch_.data()) == nullptr)
     throw Error(scratch_ + ": " + std::generic_category().message(errno));

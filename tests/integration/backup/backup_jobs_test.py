@@ -96,9 +96,8 @@ class S3(JobsTest):
 
     def test_a_remote_with_parameters_is_refused_and_not_shown(self):
         self.found_pool()
-        self.options = ["--rclone", "/bin/echo"]
-        for self.store in ":s3,secret_access_key=hunter2:bucket", "s3,endpoint='http://a',session_token=hunter2:bucket":
-            for verb in "backup", "restore":
+        for self.store in ":s3,key=hunter2:bucket", "s3,endpoint='http://a',key=hunter2:bucket", "s3,key=hunter2/a":
+            for verb, self.options in ("backup", ["--rclone", "/bin/echo"]), ("restore", []):
                 self.refused(done := self.job(verb), "the remote has parameters")
                 self.assertNotIn("hunter2", done.stdout + done.stderr)
 

@@ -17,8 +17,8 @@ resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 512Mi}}` }}
 {{- if or (and $backup.existingClaim $rclone.path) (and (or $backup.enabled $restore.file) (not $hasStore)) }}
 {{- fail "backups need either backup.existingClaim or backup.rclone.path" }}
 {{- end }}
-{{- if regexMatch "^:?[^:]*,.*:" (toString $rclone.path) }}
-{{- fail "backup.rclone.path takes no parameters, because every reader of the CronJob would see them: use backup.rclone.configSecret or backup.env" }}
+{{- if regexMatch "^:?[^:/]*,[^:/]*=" (toString $rclone.path) }}
+{{- fail "backup.rclone.path takes no parameters, because every reader of the CronJob would see them: use backup.rclone.configSecret or backup.env with valueFrom" }}
 {{- end }}
 {{- if and $rclone.path (not (regexMatch "^[^/]+:" $rclone.path)) }}
 {{- fail "backup.rclone.path must name a remote, as in s3:BUCKET/FOLDER, or the backups end with their pod" }}
