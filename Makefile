@@ -14,7 +14,7 @@ make test           run every kind of test, without optimization (ONLY=relay: on
 make test-all       make test, then the slow cases (ONLY=slow), many seeds (ONLY=simulation)
                     and the planted faults (ONLY=mutations)
 make check          format, lint, sanitizers, fuzzers, gcc against clang (takes ONLY, too)
-make soak           long simulations and fault injection, for hours (ONLY: a part; MINUTES=n for each)
+make soak           long simulations and fault injection, for hours (ONLY=part, MINUTES=n, SEED=n)
 make coverage       the lines of each folder that `make test` reaches (takes its ONLY)
 make format         format the sources
 make sim NAME=raft SEED=n

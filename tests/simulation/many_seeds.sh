@@ -7,7 +7,7 @@ from=$2
 seconds=$3
 shift 3
 jobs=$(nproc)
-share=$((seconds * 10000))  # more than a core can run
+share=50000000  # more than a core runs in a day
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 pids=

@@ -12,8 +12,8 @@ namespace {
 
 using Reader = std::unique_ptr<redisReader, decltype(&redisReaderFree)>;
 
-/// The arrays around a value. hiredis 0.14 has this bound itself, but 1.0 has none, and the
-/// destructor of a deep tree would overflow the stack.
+/// The maximum number of nested arrays. hiredis 0.14 has this bound itself, but 1.2 has none, and
+/// the destructor of a deep tree would overflow the stack.
 constexpr int kMaxDepth = 8;
 
 /// Without `functions`, the reader builds nothing.

@@ -207,9 +207,10 @@ class Debian(PackageTest):
         self.check_inside_serves(6381)
 
     def purge(self):
-        self.inside("rm /etc/quorate/secret; dpkg --purge quorate")  # dpkg keeps a file that the operator has added
+        self.inside("dpkg --purge quorate")
+        self.assertEqual(self.inside("ls -A /etc/quorate"), "secret", "dpkg keeps a file that the operator has added")
         self.assertEqual(self.unit("SubState"), "dead")
-        self.inside("test ! -e /etc/quorate; test ! -L /etc/systemd/system/multi-user.target.wants/quorate.service")
+        self.inside("test ! -L /etc/systemd/system/multi-user.target.wants/quorate.service")
         self.assertNotEqual(self.inside("ls /var/lib/quorate"), "")
 
 

@@ -4,7 +4,7 @@
     tests/run_integration power_soak quorum always    the cells with all of these words; the others keep their results
 
 A word such as `async,all` means either. QUORATE_CELLS is the number of cells that run side by side, QUORATE_PROXIES the
-number of proxies, and SEED chooses the moments. QUORATE_RESUME=1 leaves out the cells that have passed.
+number of proxies, and QUORATE_SEED chooses the moments. QUORATE_RESUME=1 leaves out the cells that have passed.
 The results, their page, and the logs of failed cells are in the folder `power` beside the program.
 """
 

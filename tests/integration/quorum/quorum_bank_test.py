@@ -2,7 +2,7 @@
 faults hit the transaction coordinator: the proxy that runs all commands of several keys.
 
 QUORATE_SECONDS (45) is the least time with faults; each kind of fault comes at least once.
-`make soak` runs this test for ten minutes, with more servers and a heavier load."""
+`make soak` runs this test for longer, with more servers and a heavier load."""
 
 import itertools
 import os

@@ -294,7 +294,7 @@ TEST_CASE("a command that the server does not know is unknown") {
 TEST_CASE("KeyWalk finds the keys that COMMAND GETKEYS finds, or those that the command touches") {
   constexpr size_t kListsPerCommand = 400;
   constexpr size_t kListsPerMovableCommand = 4000;
-  const char* seed_text = std::getenv("SEED");
+  const char* seed_text = std::getenv("QUORATE_SEED");
   const uint64_t seed = seed_text == nullptr ? 1 : std::strtoull(seed_text, nullptr, 10);
   ArgumentLists lists(seed);
   size_t compared = 0;
