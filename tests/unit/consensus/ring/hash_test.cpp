@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "consensus/base/random.h"
+#include "tests/unit/consensus/ring/portable_key.h"
 
 namespace quorate::ring {
 namespace {
@@ -73,7 +74,7 @@ TEST_CASE("libmemcached's hashes and twemproxy's are the same functions, quirks 
     const auto& [ours, theirs] = each;
     CAPTURE(std::string(name_of(each.first)));
     for (size_t length = 1; length <= 250; ++length) {
-      const std::string key = random_bytes(random, length);
+      const std::string key = portable_key(random_bytes(random, length));
       CAPTURE(length);
       REQUIRE(hash_of(ours, key) == memcached_generate_hash_value(key.data(), key.size(), theirs));
     }

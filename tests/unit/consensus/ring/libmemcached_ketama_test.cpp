@@ -13,6 +13,7 @@
 #include "consensus/base/random.h"
 #include "consensus/ring/placement.h"
 #include "consensus/ring/ring_name.h"
+#include "tests/unit/consensus/ring/portable_key.h"
 #include "tests/unit/effort.h"
 
 namespace quorate::ring {
@@ -93,7 +94,7 @@ void check_keys(const std::vector<Server>& servers, Distribution distribution, H
   base::Random random(40);
   for (size_t i = 0; i < test::effort(10'000U); ++i) {
     std::string key = "key:" + std::to_string(random.next());
-    if (i % 4 == 3) key += "\xc3\xa9\xe2\x82\xac";
+    if (i % 4 == 3) key += portable_key("\xc3\xa9\xe2\x82\xac");
     CAPTURE(key);
     REQUIRE(address_of(servers[placement.owner(key, random)]) == oracle.address_for(key));
   }
