@@ -93,6 +93,10 @@ services:
     volumes: ["./haproxy.cfg:/etc/haproxy/haproxy.cfg:ro"]
     ports: ["127.0.0.1:${REDIS_PORT:-6379}:6379"]
     networks: {default: {ipv4_address: 172.30.63.2}}  # the proxies take the PROXY protocol only from here
+    healthcheck:  # the image has no HTTP client
+      test: [CMD, bash, -ec, 'exec 3<> /dev/tcp/127.0.0.1/8404; printf "GET / HTTP/1.0\r\n\r\n" >&3; read -r _ code _ <&3; test $$code = 200']
+      interval: 2s
+      start_period: 1m
     depends_on:
       quorate-1: {condition: service_healthy}
       quorate-2: {condition: service_healthy}
