@@ -12,6 +12,7 @@ from harness.resp import Resp
 
 ADDRESS = "127.0.0.1:6379"
 PROXIES = "quorate-1", "quorate-2", "quorate-3"
+SLOW_START = ["bash", "-c", 'sleep 3; exec "$@"', "bash"]  # as on a busy host
 
 
 class Compose(PackageTest):
@@ -26,7 +27,7 @@ class Compose(PackageTest):
         for archive in (
             quorate_image(self, names["quorate-1"]),
             redis_image(self, names["redis-1a"]),
-            image_of(self, names["redis"], ["haproxy"], User="99"),
+            image_of(self, names["redis"], ["haproxy", "bash", "sleep"], User="99", Entrypoint=SLOW_START),
             image_of(self, names["prometheus"], ["prometheus"], **prometheus),
             image_of(self, names["grafana"], ["sleep", "cat"], User="472", Cmd=["sleep", "infinity"]),
         ):

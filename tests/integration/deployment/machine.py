@@ -136,7 +136,8 @@ def image_of(test, name, programs, folders=None, files=None, **config):
             os.makedirs(os.path.dirname(root + file), exist_ok=True)
             shutil.copy(file, root + file)
         os.symlink(program, f"{root}/bin/{os.path.basename(program)}")
-    for path, file in (files or {}).items():
+    # The loader's cache names the libraries outside the standard folders, such as those of a newer GCC.
+    for path, file in {"/etc/ld.so.cache": "/etc/ld.so.cache", **(files or {})}.items():
         os.makedirs(os.path.dirname(root + path), exist_ok=True)
         shutil.copy(file, root + path)
     layer = subprocess.check_output(["tar", "-C", root, "--numeric-owner", "-c", "."])
