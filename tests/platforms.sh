@@ -60,12 +60,14 @@ check_make_run() {
   tail -n 1 "$log" | grep -q 'Every acknowledged write was looked for, and found'
 }
 
-# run_and_test CODENAME
+# run_and_test CODENAME. The README has these times.
 run_and_test() {
   new_debian "$1"
   add_user
-  check_make_run
-  as_user 'make test'
+  TIMEFORMAT='make run took %0R s'
+  time check_make_run
+  TIMEFORMAT='make test took %0R s'
+  time as_user 'make test'
   delete_debian
 }
 
