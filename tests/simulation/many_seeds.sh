@@ -7,7 +7,7 @@ from=$2
 seconds=$3
 shift 3
 jobs=$(nproc)
-share=50000000  # more than a core runs in a day
+share=50000000  # a core runs at most about a thousand a second
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 pids=
