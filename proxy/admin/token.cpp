@@ -4,6 +4,7 @@
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -81,6 +82,29 @@ std::string folder_of_token(uint16_t port) {
   return newest;
 }
 
+common::Descriptor open_token(const std::string& path) {
+  return common::Descriptor(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW));
+}
+
+/// Returns true if the open file belongs to this user, and nobody has deleted it.
+bool is_own_file(const common::Descriptor& file) {
+  struct stat status{};
+  return ::fstat(file.number(), &status) == 0 && status.st_uid == ::geteuid() &&
+         status.st_nlink != 0;
+}
+
+common::Descriptor lock_file(const std::string& path) {
+  common::Descriptor file = open_token(path);
+  if (::flock(file.number(), LOCK_SH) != 0 || !is_own_file(file)) return {};
+  return file;
+}
+
+std::string text_in(const common::Descriptor& file) {
+  std::array<char, 128> bytes{};
+  const ssize_t size = ::read(file.number(), bytes.data(), bytes.size());
+  return {bytes.data(), size > 0 ? static_cast<size_t>(size) : 0};
+}
+
 std::string hmac_of(std::string_view token, const std::string& text) {
   std::array<unsigned char, 32> digest{};
   ASSERT(HMAC(EVP_sha256(), token.data(), static_cast<int>(token.size()),
@@ -91,7 +115,7 @@ std::string hmac_of(std::string_view token, const std::string& text) {
 
 }  // namespace
 
-base::Result<std::string, std::string> create_token(uint16_t port) {
+base::Result<Token, std::string> acquire_token(uint16_t port) {
   const std::string folder = directory();
   if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) return Failure{why(folder)};
   if (!is_private(folder)) return Failure{folder + ": not a private directory of this user"};
@@ -99,26 +123,45 @@ base::Result<std::string, std::string> create_token(uint16_t port) {
   if (RAND_bytes(random.data(), static_cast<int>(random.size())) != 1) {
     return Failure{std::string("cannot get random bytes")};
   }
-  const std::string token = base::hex_of(random);
-  const auto problem = write_private_file(folder + name_of(port), token);
-  if (problem) return Failure{*problem};
+  const std::string text = base::hex_of(random);
+  const std::string path = folder + name_of(port);
+  // The file is whole and locked before it has its name, because another proxy may start now.
+  const std::string draft = path + '.' + std::to_string(::getpid());
+  if (const auto problem = write_private_file(draft, text)) return Failure{*problem};
+  const common::Descriptor own = lock_file(draft);
+  Token token;
+  // The other proxy may also delete the file between the link and the lock.
+  for (int attempt = 0; attempt < 3 && token.text.empty(); ++attempt) {
+    remove_token(port);
+    std::ignore = ::link(draft.c_str(), path.c_str());
+    token.lock = lock_file(path);
+    token.text = text_in(token.lock);
+  }
+  ::unlink(draft.c_str());
+  if (token.text.empty()) return Failure{path + ": cannot replace this file"};
   return token;
 }
 
+common::Descriptor lock_token(uint16_t port) { return lock_file(directory() + name_of(port)); }
+
 base::Result<std::string, std::string> read_token(uint16_t port) {
   const std::string path = folder_of_token(port) + name_of(port);
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-  if (fd < 0) return Failure{why(path)};
-  std::array<char, 128> bytes{};
-  const ssize_t size = ::read(fd, bytes.data(), bytes.size());
-  ::close(fd);
-  if (size <= 0) return Failure{path + ": the file has no token"};
-  return std::string(bytes.data(), static_cast<size_t>(size));
+  const common::Descriptor file = open_token(path);
+  if (!file.is_open()) return Failure{why(path)};
+  std::string token = text_in(file);
+  if (token.empty()) return Failure{path + ": the file has no token"};
+  return token;
 }
 
-void remove_token(uint16_t port) {
-  ::unlink((directory() + name_of(port)).c_str());
+bool remove_token(uint16_t port) {
+  const std::string path = directory() + name_of(port);
+  const common::Descriptor file = open_token(path);
+  if (!file.is_open() && errno == ENOENT) return true;
+  if (is_own_file(file) && (::flock(file.number(), LOCK_EX | LOCK_NB) != 0 || !is_own_file(file)))
+    return false;
   ::unlink((directory() + note_name_of(port)).c_str());
+  ::unlink(path.c_str());
+  return true;
 }
 
 std::optional<std::string> write_note(uint16_t port, std::string_view text) {

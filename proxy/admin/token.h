@@ -1,5 +1,7 @@
 // The token that authorizes changes through the admin port. Each process writes a new token to a
 // file that only its user can read. So `quorate reload` needs no setup, and a web page is refused.
+// Proxies that have one port number at several addresses share the file. Each holds a shared lock
+// on it, and the last one deletes it.
 // An operator's token comes from the configuration instead, and also works from other hosts.
 #pragma once
 
@@ -9,15 +11,24 @@
 #include <string_view>
 
 #include "consensus/base/result.h"
+#include "proxy/common/descriptor.h"
 
 namespace quorate::admin {
 
-/// Returns a new token for the admin port `port`, or an error message. Writes the token file.
-base::Result<std::string, std::string> create_token(uint16_t port);
+struct Token {
+  std::string text;
+  common::Descriptor lock{};  ///< keeps other proxies from replacing or deleting the file
+};
+
+/// Returns the token for the admin port `port`, or an error message. Writes a new token file,
+/// unless a running proxy has locked the present one.
+base::Result<Token, std::string> acquire_token(uint16_t port);
+/// Returns a lock on the token file. It is not open if the file is missing.
+common::Descriptor lock_token(uint16_t port);
 /// Returns the token of the local proxy with the admin port `port`, or an error message.
 base::Result<std::string, std::string> read_token(uint16_t port);
-/// Also removes the note.
-void remove_token(uint16_t port);
+/// Also removes the note. Returns false, and removes nothing, if a proxy has locked the file.
+bool remove_token(uint16_t port);
 
 /// Replaces the note beside the token (tls_note.h) in one step; an empty `text` removes it. Returns
 /// an error message, or nullopt.

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "proxy/admin/tls_note.h"
-#include "proxy/admin/token.h"
 #include "proxy/common/log.h"
 #include "proxy/config/text_of.h"
 #include "proxy/member/random.h"
@@ -26,12 +25,15 @@ std::optional<std::string> AdminPort::bind() {
 
 std::optional<std::string> AdminPort::serve() {
   if (socket_ == nullptr) return std::nullopt;
-  const auto created = port() == inherited_port_
-                           ? base::Result<std::string, std::string>(inherited_token_)
-                           : admin::create_token(port());
-  // Without a token file, the admin port still serves its pages but accepts no change.
-  if (!created.ok()) common::log_warn("no token for the admin port", {{"why", created.error()}});
-  token_ = created.ok() ? created.value() : member::random_hex(64);
+  if (port() == inherited_port_) {
+    token_ = {inherited_token_, admin::lock_token(port())};
+  } else if (auto acquired = admin::acquire_token(port())) {
+    token_ = std::move(acquired).value();
+  } else {
+    // Without a token file, the admin port still serves its pages but accepts no change.
+    common::log_warn("no token for the admin port", {{"why", acquired.error()}});
+    token_ = {member::random_hex(64)};
+  }
   if (!server_) server_.emplace(loop_, buffer_, api_);
   apply_tls();
   const int status = server_->listen(socket_->copy());
@@ -39,8 +41,13 @@ std::optional<std::string> AdminPort::serve() {
   return uv_strerror(status);
 }
 
+void AdminPort::on_tick(const control::Tick&) {
+  if (former_port_ != 0 && admin::remove_token(former_port_)) former_port_ = 0;
+}
+
 void AdminPort::close() {
   if (server_) server_->close();
+  token_.lock = {};
   if (socket_ != nullptr && port() != inherited_port_) admin::remove_token(port());
 }
 
@@ -69,6 +76,7 @@ void AdminPort::commit() {
   }
   if (socket_ != nullptr) {
     server_->stop_listening();
+    token_.lock = {};
     admin::remove_token(port());
     sockets_.close(key_);
   }
@@ -94,13 +102,14 @@ void AdminPort::begin_takeover(uint16_t port, std::string token) {
 
 void AdminPort::end_takeover() {
   const uint16_t former = std::exchange(inherited_port_, uint16_t{0});
-  if (former != 0 && former != port()) admin::remove_token(former);
+  if (former != port()) former_port_ = former;
 }
 
 void AdminPort::hand_over() {
   if (socket_ == nullptr) return;
   server_->wind_down();
   socket_ = nullptr;  // so the token file stays
+  token_.lock = {};
   sockets_.close(key_);
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "proxy/admin/http_server.h"
+#include "proxy/admin/token.h"
 #include "proxy/common/listening_sockets.h"
 #include "proxy/control/incidents/io/incident_tracker.h"
 #include "proxy/control/io/component.h"
@@ -33,11 +34,12 @@ class AdminPort final : public control::Component, AdminPortDependencies {
   /// These two return an error text, or nullopt. They do nothing if the port is turned off.
   std::optional<std::string> bind();
   std::optional<std::string> serve();
+  void on_tick(const control::Tick&) override;
   void close() override;
 
   /// Returns 0 if the port is turned off.
   uint16_t port() const { return socket_ != nullptr ? socket_->port() : uint16_t{0}; }
-  const std::string& token() const { return token_; }
+  const std::string& token() const { return token_.text; }
 
   // A reload has two steps, as in Listeners.
   /// Returns an error text, or nullopt. Opens the socket of another address. commit() or abandon()
@@ -68,10 +70,11 @@ class AdminPort final : public control::Component, AdminPortDependencies {
 
   const common::ListeningSocket* socket_ = nullptr;
   std::string key_;  ///< of socket_
-  std::string token_;
+  admin::Token token_;
   std::optional<Move> move_;     ///< between prepare() and commit(), if the address changes
   uint16_t inherited_port_ = 0;  ///< of the old process, during a takeover
   std::string inherited_token_;
+  uint16_t former_port_ = 0;  ///< its token file goes when the old process has unlocked it
   std::optional<admin::HttpServer> server_;
 };
 

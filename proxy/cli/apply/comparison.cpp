@@ -104,11 +104,9 @@ OrExitCode<cluster::ClusterMap> fetch_map(const std::string& admin, std::ostream
   if (!answer.has_reply()) return base::Failure{report_answer(answer, err)};
   auto map = cluster::decode_map(answer.text);
   if (answer.status == 200 && map.ok()) return std::move(map).value();
-  const bool is_other_release = answer.status == 200 || answer.status == 404;
-  err << "quorate: " << admin << " "
-      << (is_other_release ? "runs another release than this command; upgrade the older one"
-                           : "answered " + excerpt_of(answer))
-      << "\n";
+  if (answer.status != 200 && answer.status != 404)
+    return base::Failure{report_answer(answer, err)};
+  err << "quorate: " << admin << " runs another release than this command; upgrade the older one\n";
   return base::Failure{int{kExitFailed}};
 }
 

@@ -122,6 +122,27 @@ class Token(Test):
         self.write(f"quorate/admin-{proxy.facts['admin']}.token", "0" * len(proxy.token()))
         self.assertEqual(printed(), (1, ""))
 
+    def test_proxies_with_one_admin_port_number_do_not_lock_each_other_out(self):
+        port, server = free_port(), self.redis()
+
+        def start(number, listen):
+            admin = f"{HOST.rpartition('.')[0]}.{number}:{port}"
+            pool = f'protocol = "redis"\nlisten = "{listen}"\nbackends = ["{server.address}"]'
+            path = self.write(f"{number}.toml", f'[admin]\nlisten = "{admin}"\n[pool.p]\n{pool}')
+            child = self.spawn([QUORATE, "run", path], self.path(f"{number}.log"), env=self.env)
+            wait_until(lambda: not child.runs() or run(QUORATE, "health", "--admin", admin).returncode == 0, "a start")
+            return child, lambda: run(QUORATE, "reload", "--admin", admin, env=self.env)
+
+        (first, reload_first), (second, reload_second) = (start(n, f"{HOST}:{free_port()}") for n in (1, 2))
+        self.assertFalse(start(3, server.address)[0].runs())
+        self.assertEqual(reload_first().returncode, 0)
+        first.signal(signal.SIGTERM)
+        first.process.wait()
+        self.assertEqual(reload_second().returncode, 0)
+        second.signal(signal.SIGTERM)
+        second.process.wait()
+        self.assertEqual(os.listdir(self.path("quorate")), [])
+
 
 class Health(Test):
     def test_health_tells_a_ready_proxy_from_one_that_only_lives_and_from_none(self):
