@@ -240,6 +240,12 @@ class InitCall {
     const bool must_grow = options_.addresses.empty();
     if (!options_.trial.empty() && !must_grow)
       throw backup::Error("--from: that file has the servers, so name none", kExitUsage);
+    if (must_grow && is_local_ && !options_.proxies.empty()) {
+      throw backup::Error(
+          "--proxy: a trial grows only to other hosts, so give no loopback address. For three "
+          "proxies on this host, name empty servers",
+          kExitUsage);
+    }
     if (must_grow && (hosts_.peers.empty() || options_.consistency)) {
       throw backup::Error(
           "name the servers. Or, for a proxy that runs here, give --proxy with the addresses of "
@@ -473,7 +479,7 @@ class InitCall {
         return free_address(given.empty()
                                 ? config::Address{is_local_ ? peer.host : "127.0.0.1", usual}
                                 : address_in_option(option, given),
-                            peer.host, given.empty());
+                            is_local_ && !given.empty() ? loopback : peer.host, given.empty());
       };
       const std::string name(1, static_cast<char>('a' + deployment_.proxies.size()));
       const bool shares_host =

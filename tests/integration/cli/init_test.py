@@ -2,6 +2,7 @@
 
 import os
 import pty
+import re
 import stat
 import subprocess
 import tomllib
@@ -246,6 +247,14 @@ class Init(ShardsTest):
             proxy.wait_until_ready()
             with Resp(proxy.address("main")) as client:
                 self.assertEqual(client.ask_all([("SELECT", 3), ("GET", "k")])[1], b"v")
+
+    def test_proxies_on_loopback_get_different_addresses_and_grow_no_trial(self):
+        proxies = ",".join(f"127.0.0.{number}" for number in (1, 2, 3))
+        self.assertIn("no loopback address", run(QUORATE, "init", "--proxy", proxies, env=self.env).stderr)
+        words = "--listen", "127.0.0.1:6380", "--admin-listen", "127.0.0.1:9180", "--proxy", proxies, "--dry-run"
+        files = self.ok(run(QUORATE, "init", self.redis().address, *words, env=self.env))
+        addresses = re.findall(r"^listen = (\S+)", files, re.M)
+        self.assertEqual((len(addresses), len(set(addresses))), (9, 9))
 
     def test_a_file_without_a_member_names_the_one_with_an_address_of_this_machine(self):
         def file(*hosts):
