@@ -38,7 +38,14 @@ void write_incident(const admin::IncidentReply& incident, uint64_t now_ms, size_
   if (!incident.client_data.empty()) details.insert(details.begin(), incident.client_data);
   for (const auto& detail : details) {
     std::string lead = margin;
-    for (const std::string& line : wrapped(config::printable(detail), kColumns - indent - 2)) {
+    // A command stays on one line, so that it can be pasted.
+    const std::string text = config::printable(detail);
+    const size_t width = kColumns - indent - 2;
+    const size_t colon = text.size() > width ? text.find(": quorate ") : std::string::npos;
+    std::vector<std::string> lines =
+        wrapped(colon == std::string::npos ? text : text.substr(0, colon + 1), width);
+    if (colon != std::string::npos) lines.push_back(text.substr(colon + 2));
+    for (const std::string& line : lines) {
       out << lead << line << "\n";
       lead = margin + "  ";
     }

@@ -224,6 +224,10 @@ void PoolAssessment::assess_members() {
       incident.why += lacks_primary ? "; no replica has been promoted"
                                     : "; replies wait for a replica that is not dropped";
       advise_of_shard(refusing, lacks_primary, incident);
+      // The other servers of these shards wait for the same remedy.
+      std::set<std::string_view> names;
+      for (const size_t node : refusing) names.insert(pool_.shards[node].name);
+      explained_.merge(missing_copies_of(names));
     }
   }
   // Only a leader could tell this proxy that the shard has changed.
@@ -286,17 +290,23 @@ void PoolAssessment::assess_min_copies(std::set<size_t>& refusing) {
   std::set<size_t> nodes;
   std::set<std::string_view> names;
   const cluster::Shard* worst = nullptr;
+  bool is_covered = false;
   for (size_t node = 0; agreed != nullptr && node < pool_.shards.size(); ++node) {
     const cluster::Shard* shard = agreed->find_shard(pool_.shards[node].name);
-    if (shard == nullptr || !shard->lacks_copies() || refusing.contains(node) ||
-        pool_.is_off_ring(pool_.nodes[node])) {
+    if (shard == nullptr || !shard->lacks_copies() || pool_.is_off_ring(pool_.nodes[node]))
+      continue;
+    if (refusing.contains(node)) {
+      is_covered = true;
       continue;
     }
     nodes.insert(node);
     names.insert(shard->name);
     if (worst == nullptr || shard->copies_in_sync() < worst->copies_in_sync()) worst = shard;
   }
-  if (worst == nullptr) return;
+  if (worst == nullptr) {
+    if (is_covered) add(IncidentKind::kMinCopies, Severity::kDown, {}).is_covered = true;
+    return;
+  }
   refusing.insert(nodes.begin(), nodes.end());
   const Ids ids = missing_copies_of(names);
   Finding& finding =
@@ -347,7 +357,7 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
              ids);
   if (!ids.empty()) return;
   incident.why = "no second server is in service";
-  incident.advice = "add a replica";
+  incident.advice = "make a drained server ready, or add a replica";
   incident.command = "quorate backend add NEW-ADDRESS --shard " +
                      backends_.at(pool_.shards[last].primary)->address +
                      situation_.pool_options(pool_.name);
@@ -402,7 +412,11 @@ void PoolAssessment::assess_write_errors() {
   Incident& incident = finding.incident;
   incident.since_ms = first_ms;
   incident.hits_all_proxies = true;
-  incident.advice = advice_on_write_error(code, pool_.protocol);
+  const cluster::Pool* released = situation_.map.find_pool(pool_.name);
+  incident.advice = code == "READONLY" && released != nullptr && released->is_released()
+                        ? "the released servers have another primary: give this proxy a file with "
+                          "`discovery`, and run quorate upgrade"
+                        : advice_on_write_error(code, pool_.protocol);
   incident.command.clear();
 }
 

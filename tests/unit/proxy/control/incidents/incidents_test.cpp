@@ -260,6 +260,23 @@ TEST_CASE("a shard waits for its failover, and is down if the failover does not 
   CHECK(scene.incidents().active.size() == 2);
 }
 
+TEST_CASE("a shard that loses its last server neither has enough copies, nor only needs time") {
+  IncidentScene scene(2);
+  pair_up(scene, cluster::Consistency::kAll);
+  cluster::Shard& shard = scene.map.pools.begin()->second.shards.front();
+  shard.min_copies = 2;
+  shard.replicas.clear();
+  scene.map.pools.begin()->second.epoch = ++scene.map.epoch;
+  scene.adopt();
+  CHECK(scene.incident().kind == IncidentKind::kMinCopies);
+  scene.incidents(20'000);
+  REQUIRE(scene.log().contains("too few copies for writes"));
+  scene.fail(1);
+  for (int second = 0; second < 10; ++second) scene.incidents(1000);
+  CHECK(scene.incident().kind == IncidentKind::kUnavailable);
+  CHECK(!scene.log().contains("enough copies"));
+}
+
 TEST_CASE("without a leader, a dead replica stops the writes that wait for it") {
   for (const auto consistency : {cluster::Consistency::kAll, cluster::Consistency::kAsync}) {
     IncidentScene scene(2);
