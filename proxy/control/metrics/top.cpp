@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 #include <functional>
 #include <set>
 
@@ -12,8 +13,8 @@ namespace quorate::control {
 
 namespace {
 
-/// A key in fewer samples may have been chosen by chance, unless the samples are all commands.
-constexpr uint64_t kSamplesOfHotKey = 3;
+/// A key whose count has a larger relative standard error may have been sampled by chance.
+constexpr double kLargestError = 1.0 / 3;
 
 // The near cache pays for a key that is read much more often than it is written.
 constexpr double kCacheableShare = 0.95;
@@ -52,6 +53,7 @@ void keep_highest(std::vector<Entry>& entries, size_t max, Rank rank) {
 void Top::KeyCount::add(const KeyCount& more) {
   uses += more.uses;
   samples += more.samples;
+  variance += more.variance;
   cacheable_uses += more.cacheable_uses;
   start = more.start;
   is_whole = more.is_whole;
@@ -88,6 +90,7 @@ void Top::add(Period& period, const relay::Sample& sample) {
                .samples = 1,
                .start = std::string(sample.key()),
                .is_whole = sample.key_size == sample.key().size()};
+  key.variance = static_cast<double>(key.uses) * (static_cast<double>(key.uses) - 1);
   if (is_cacheable_read(sample.name)) key.cacheable_uses = key.uses;
   const bool is_about_value = sample.command_class == link::CommandClass::kRead ||
                               sample.command_class == link::CommandClass::kWrite;
@@ -183,8 +186,8 @@ std::vector<Top::HotKey> Top::hot_keys(cluster::PoolId pool) const {
   const uint64_t all_uses = key_uses_of(pool);
   std::vector<HotKey> hot;
   for (const auto& [key, count] : keys_of(pool)) {
-    if (count.samples < kSamplesOfHotKey && count.uses != count.samples) continue;
     const auto uses = static_cast<double>(count.uses);
+    if (std::sqrt(count.variance) > kLargestError * uses) continue;
     const double share = uses / static_cast<double>(all_uses);
     const bool suits_near_cache =
         count.uses >= kUsesWorthCaching && count.samples >= kSamplesWorthCaching &&

@@ -69,6 +69,7 @@ class Top {
   struct KeyCount {
     uint64_t uses = 0;
     uint64_t samples = 0;
+    double variance = 0;  ///< of `uses`, by the Horvitz-Thompson estimator
     uint64_t bytes = 0;
     std::string_view command;  ///< the one with `bytes`
     uint64_t cacheable_uses = 0;

@@ -39,6 +39,17 @@ TEST_CASE("a hot key and a large key survive a flood of other keys, which do not
   CHECK(top.hot_keys(1).empty());
 }
 
+TEST_CASE("a few samples with a large weight make no key hot") {
+  std::vector<relay::Sample> samples(5, sample_of_get("mixed"));
+  samples.push_back(sample_of_get("mixed", 100));
+  samples.insert(samples.end(), 4, sample_of_get("chance", 30));
+  samples.insert(samples.end(), 9, sample_of_get("hot", 30));
+  Top top;
+  top.on_samples(samples, at_second(0));
+  REQUIRE(top.hot_keys(0).size() == 1);
+  CHECK(top.hot_keys(0)[0].key == "hot");
+}
+
 TEST_CASE("commands are forgotten after 15 seconds, and keys after a minute") {
   Top top;
   top.on_samples({}, at_second(0));
