@@ -58,16 +58,25 @@ RetentionPlan plan_retention(std::vector<std::string> files, const BackupName& v
   RetentionPlan plan;
   if (retention.keep == 0) return plan;
   std::ranges::sort(files, std::greater());
-  uint32_t kept = 1;
+  std::vector<BackupName> earlier;  // the newest first
   for (const std::string& file : files) {
     if (is_partial_before(file, {verified.series, abandoned_before})) plan.expired.push_back(file);
     const auto name = parse_backup_name(file);
-    if (!name || name->series != verified.series || name->time >= verified.time) continue;
-    if (++kept <= retention.keep) continue;
-    const bool is_larger = name->keys > 2 * verified.keys && !retention.allows_shrinking;
-    (is_larger ? plan.larger : plan.expired).push_back(file);
+    if (name && name->series == verified.series && name->time < verified.time)
+      earlier.push_back(*name);
   }
-  std::ranges::reverse(plan.expired);
+  uint32_t kept = 1;
+  for (auto one = earlier.begin(); one != earlier.end(); ++one) {
+    if (kept < retention.keep) {
+      const auto dwarfs = [&](const BackupName& other) { return other.keys > 2 * one->keys; };
+      const bool is_of_loss = dwarfs(verified) && std::any_of(one, earlier.end(), dwarfs);
+      if (!is_of_loss) ++kept;
+      continue;
+    }
+    const bool is_larger = one->keys > 2 * verified.keys && !retention.allows_shrinking;
+    (is_larger ? plan.larger : plan.expired).push_back(one->text());
+  }
+  std::ranges::sort(plan.expired);
   return plan;
 }
 

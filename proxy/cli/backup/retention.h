@@ -43,8 +43,9 @@ struct RetentionPlan {
 };
 
 /// Decides about the `files` of the store, after the backup `verified`. A later backup belongs to a
-/// concurrent job, and neither counts nor expires. A partial file of the series expires if its
-/// time is before `abandoned_before`.
+/// concurrent job, and neither counts nor expires. A backup with less than half the keys of both
+/// the new one and an older one was made during a loss, and does not count. A partial file of the
+/// series expires if its time is before `abandoned_before`.
 RetentionPlan plan_retention(std::vector<std::string> files, const BackupName& verified,
                              const Retention& retention, const std::string& abandoned_before);
 

@@ -113,6 +113,8 @@ class Streams(BackupTest):
             for output, code, text in (closed, 1, "Broken pipe"), (full, 1, "No space"), (terminal, 2, "a terminal"):
                 done = self.end(self.start(proxy, *words, stdout=output))
                 self.assertEqual((done.returncode, text in done.stderr), (code, True), done.stderr)
+            done = self.end(self.start(proxy, *words, prefix=["sh", "-c", 'exec "$@" >&-', "sh"]))
+            self.assertEqual((done.returncode, "Bad file descriptor" in done.stderr), (1, True), done.stderr)
         self.assertEqual(self.end(self.start(proxy, "restore", stdin=terminal)).returncode, 2)
         self.assertEqual(subprocess.run([QUORATE, "version"], stdout=full, stderr=full).returncode, 1)
         done = self.restore(proxy, self.backup(proxy), prefix=["prlimit", "--fsize=20"])

@@ -31,6 +31,7 @@ class Rendered(ChartTest):
             "restore.file=a": "either",
             f"{VOLUME},{S3}": "either",
             "backup.rclone.path=bucket/a:b": "must name a remote",
+            "backup.rclone.path=:local:/var/tmp": "must name a remote",
             "backup.rclone.path=s3:bucket": "needs backup.rclone.configSecret",
             r"backup.rclone.path=:s3\,secret_access_key=word:bucket": "takes no parameters",
             f"{VOLUME},auth.enabled=false,pool.users=a": "backup.user",

@@ -20,7 +20,7 @@ resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 512Mi}}` }}
 {{- if regexMatch "^:?[^:/]*,[^:/]*=" (toString $rclone.path) }}
 {{- fail "backup.rclone.path takes no parameters, because every reader of the CronJob would see them: use backup.rclone.configSecret or backup.env with valueFrom" }}
 {{- end }}
-{{- if and $rclone.path (not (regexMatch "^[^/]+:" $rclone.path)) }}
+{{- if and $rclone.path (or (not (regexMatch "^[^/]+:" $rclone.path)) (regexMatch "^:(local|memory):" $rclone.path)) }}
 {{- fail "backup.rclone.path must name a remote, as in s3:BUCKET/FOLDER, or the backups end with their pod" }}
 {{- end }}
 {{- if and $rclone.path (not (or $rclone.configSecret $backup.env (hasPrefix ":" $rclone.path))) }}

@@ -45,6 +45,14 @@ TEST_CASE("a backup with more than twice the keys of the new one stays") {
   CHECK(plan_on_day_5(files, {.keep = 1, .allows_shrinking = true}, 0).expired == files);
 }
 
+TEST_CASE("the backups of a loss push out no backup from before the loss") {
+  const FileNames files{file_of_day(1), file_of_day(2), file_of_day(3, 0), file_of_day(4, 49)};
+  CHECK(plan_on_day_5(files, {3}).expired.empty());
+  CHECK(plan_on_day_5(files, {2}).expired == FileNames{files[0]});
+  const FileNames growing{file_of_day(1, 1), file_of_day(2, 4), file_of_day(3, 16)};
+  CHECK(plan_on_day_5(growing, {3}).expired == FileNames{growing[0]});
+}
+
 TEST_CASE("a file with any other name does not expire") {
   const std::string partial = backup_of_day(1).stem() + ".partial-a1B2c3";
   for (const std::string& own : {file_of_day(1), partial}) {
