@@ -1,5 +1,8 @@
 #include "proxy/process/member_reloads.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -66,12 +69,15 @@ void MemberReloads::on_answer(const std::string& name, const std::string& text,
 void MemberReloads::end() {
   // The hash covers the file, but not the secrets that it names.
   for (const std::string& line : reply_.changes) {
-    for (const auto& [name, changes] : changes_of_) {
-      if (!line.ends_with("(secret)") || std::ranges::contains(changes, line)) continue;
-      reply_.silent_members.push_back("proxy " + name + " keeps its " +
-                                      line.substr(0, line.find(": ")) +
-                                      ": check that its host has the new secret");
-    }
+    if (!line.ends_with("(secret)")) continue;
+    std::vector<std::string> changing;
+    std::vector<std::string> keeping;
+    for (const auto& [name, changes] : changes_of_)
+      (std::ranges::contains(changes, line) ? changing : keeping).push_back(name);
+    if (keeping.empty()) continue;
+    reply_.silent_members.push_back(fmt::format(
+        "{} changes at {}, but not at {}: check that all hosts have the same secret",
+        line.substr(0, line.find(": ")), fmt::join(changing, ", "), fmt::join(keeping, ", ")));
   }
   // The id of a plan must not depend on the order of the answers.
   for (auto* lines : {&reply_.changes, &reply_.silent_members, &reply_.refusing_members})

@@ -63,7 +63,7 @@ class SharedFile(ClusterTest):
         told = apply(text.replace("[admin]", "workers = 3\n[admin]", 1))
         self.assertRegex(told, "(?s)still need quorate upgrade.*proxy b: workers.*proxy c: workers")
         shell.must("for host in 10.0.0.1 10.0.0.2; do echo other | ssh $host tee /etc/quorate/password; done")
-        self.assertIn("proxy c keeps its pool.main.password", apply(text, "--dry-run"))
+        self.assertIn("pool.main.password changes at a, b, but not at c", apply(text, "--dry-run"))
         shell.must("for host in 10.0.0.1 10.0.0.2; do echo word | ssh $host tee /etc/quorate/password; done")
         copy(text + "max_clients = 555\n")
         shell.must(f"ssh 10.0.0.3 bash {self.write('hang.sh', HANG_IN_SECOND_READ)} > /dev/null 2>&1")
