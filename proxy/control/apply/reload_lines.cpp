@@ -26,6 +26,7 @@ namespace {
 
 constexpr const char* kAfterRenaming = "  (when quorate apply changes its name)";
 constexpr const char* kOnlyForClients = "  (only the name that clients ask for)";
+constexpr const char* kNotServed = "  (this proxy does not serve the pool now)";
 constexpr const char* kSameDatabase = "  (database 0 stays; with a db, clients can use no other)";
 /// The agreed keys that have no row in agreed_settings().
 constexpr std::array kAgreedPoolKeys{"consistency", "replicas", "rule",  "backends",
@@ -65,6 +66,17 @@ std::string line_in_cluster(const config::Change& change, const config::ClusterS
   });
   return differs ? base::text_of(base::ErrorKind::kLeftToApply, {change.text()})
                  : change.text() + "  (the cluster has this already)";
+}
+
+/// Returns true if the change gives discovery to a pool that the cluster has removed.
+bool discovers_removed_pool(const config::Change& change, const config::Settings& running,
+                            const cluster::ClusterMap& map) {
+  return map.cluster && std::ranges::any_of(running.pools, [&](const config::PoolSettings& pool) {
+           const std::string path = "pool." + pool.name;
+           return pool.discovery == config::Discovery::kNone &&
+                  map.find_pool(pool.name) == nullptr &&
+                  (change.path == path + ".discovery" || change.path == path + ".sentinel_name");
+         });
 }
 
 /// Returns true if the change gives a pool with resolve = "all" another DNS name.
@@ -246,7 +258,9 @@ void keep_leaving_keys(const config::PoolSettings& old, const cluster::KeyPolici
 }  // namespace
 
 bool redirects_pool(const std::string& line) {
-  if (line.ends_with(kOnlyForClients) || line.ends_with(kSameDatabase)) return false;
+  if (line.ends_with(kOnlyForClients) || line.ends_with(kSameDatabase) ||
+      line.ends_with(kNotServed))
+    return false;
   const std::string path = line.substr(0, line.find(": "));
   return base::tells_of(line, base::ErrorKind::kNewDnsName) ||
          std::ranges::any_of(std::array{"].db", ".discovery", ".sentinel_name", ".resolve"},
@@ -349,6 +363,7 @@ std::vector<std::string> reload_lines(const config::Settings& running,
                                  : config::render(change));
       if (renames_emulated_primary(change, wanted)) lines.back() += kOnlyForClients;
       if (keeps_database(change, running, wanted)) lines.back() += kSameDatabase;
+      if (is_grouped && discovers_removed_pool(change, running, map)) lines.back() += kNotServed;
     }
   }
   for (const config::PoolSettings& pool : wanted.pools) {

@@ -317,7 +317,10 @@ class Planner {
     command_.removed_pool = spec.name;
     command_.steps.emplace_back(cluster::Change(cluster::RemovePool{pool.serial}));
     command_.consequences.emplace_back(
-        "no proxy serves the pool any more; a member whose file still has it creates it anew");
+        pool.is_released()
+            ? "a proxy whose file still has the pool without `discovery` refuses its commands"
+            : "no proxy serves the pool any more; a member whose file still has it creates it "
+              "anew");
     command_.consequences.emplace_back(
         !trusts_servers(spec.consistency)
             ? "no other pool can ever read its keys: run quorate backup first if you need them"

@@ -109,6 +109,9 @@ class ComingFrom(BackupTest):
         reader.until("pool release")
         reader.must("copy keep")
         self.refused(reader.run("quorate upgrade"), "run quorate pool release -p main before")
+        reader.through("quorate upgrade")
+        for one in sentinels:  # a failover would have left the proxies with the old file at the old primary
+            self.assertRegex(str(ask(one.address, "SENTINEL", "CKQUORUM", "mymaster")), "NOQUORUM")
         reader.until("pool remove")
         reader.must("copy replace")
         self.refused(reader.run("quorate upgrade"), "run quorate pool remove -p main before")

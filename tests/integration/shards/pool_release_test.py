@@ -109,6 +109,12 @@ class Release(FaultsTest):
         for member in late:
             wait_until(lambda: "it was released and removed" in member.get("/readyz?verbose")[1], "the refusal")
             self.assertFalse(member.epoch("p"))
+        # Such a proxy can still take the file that follows the Sentinels.
+        listen = member.pools["p"]["listen"]
+        seeds = {"discovery": "sentinel", "sentinel_name": "main", "backends": [f"{HOST}:{free_port()}"]}
+        member.pools = {"p": {"protocol": "redis", "listen": listen, **seeds}}
+        member.write_config()
+        self.ok(member.cli("reload"))
 
     @slow
     def test_an_unfinished_release_goes_on_and_empties_no_replica(self):
