@@ -99,6 +99,9 @@ class Lies(ByzantineTest):
                 timeout=300,
             )
         )
+        # For a proxy with an old map, the dead server would be a second fault beside the liar.
+        epoch = self.members[0].epoch()
+        wait_until(lambda: all(one.epoch() >= epoch for one in self.members), "each proxy to have the map")
         old.kill()
         self.correct[number] = new
 
