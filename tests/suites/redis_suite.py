@@ -56,6 +56,10 @@ NOT_IN_A_SHARD = [
     "/Unblocked BLMOVE gets notification",
 ]
 SKIPPED = {"three": NOT_OVER_SEVERAL, "async": NOT_IN_A_SHARD, "all": NOT_IN_A_SHARD}
+
+# NOLOOP hides no write of a script (docs/reference/client-side-caching.md). The test would leave a reply
+# unread, so the later tests of its client would no longer wait for their writes.
+NOT_THROUGH_A_PROXY = "Invalid keys should not be tracked for scripts in NOLOOP mode"
 REFUSED_BY_SHARD = "manages the replication of this pool"
 
 LINE = re.compile(r"^\[(ok|err|exception|TIMEOUT)\]: (.*)$")
@@ -96,6 +100,8 @@ def run_unit(tree, unit, target, seconds):
             tags += " -cluster:skip"
         for name in (HAS_RACE, *SKIPPED.get(target, [])):
             command += ["--skiptest", name]
+        if target != "direct":
+            command += ["--skiptest", NOT_THROUGH_A_PROXY]
         command += ["--tags", tags]
         done = subprocess.run(
             command,
@@ -174,7 +180,7 @@ def main():
                 if how != "ok" and ends["direct"].get(name) != how:
                     differing.append(f"{target}: {unit}: {how}: {name}")
             for name, how in ends["direct"].items():
-                if how == "ok" and name not in own and target not in SKIPPED:
+                if how == "ok" and name not in own and target not in SKIPPED and name != NOT_THROUGH_A_PROXY:
                     differing.append(f"{target}: {unit}: not run: {name}")
     print("| all | " + " | ".join(str(totals[t]) for t in asked.target) + " |\n")
     print("\n".join(differing))
