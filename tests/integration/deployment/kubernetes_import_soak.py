@@ -45,7 +45,7 @@ class Import(LabTest):
         writer = self.add_writer(Writer(lambda: self.connect("redis-master")))
         writer.errors.clear()  # from before the pod was ready
         *preparations, importing = (
-            command.replace("registry.example.com/", "") for command, _ in Guide("coming-from", "bitnami.md").commands()
+            command.replace("registry.example.com/", "") for _, command, _ in Guide("coming-from", "bitnami.md").steps()
         )
         env = {**self.client_env(), "PATH": f"{PROGRAMS}/lab/bin:{PROGRAMS}/kubernetes/bin:{os.environ['PATH']}"}
         for command in preparations:
