@@ -35,7 +35,9 @@ void finish_joins(cluster::ClusterMap& map) {
 /// Removes the backend of OperatorCommand::then. A replica takes the place of a primary.
 void finish_removal(cluster::ClusterMap& map, const OperatorRequest& removal) {
   const cluster::Backend& leaving = *backend_named(map, removal.pool, removal.name).value();
-  for (cluster::Shard& shard : map.pools.at(leaving.pool).shards) {
+  map.backends.at(leaving.serial).state = cluster::BackendState::kRemoved;
+  cluster::Pool& pool = map.pools.at(leaving.pool);
+  for (cluster::Shard& shard : pool.shards) {
     const auto next = std::ranges::find(shard.replicas, cluster::ReplicaStage::kInSync,
                                         &cluster::ShardReplica::stage);
     if (shard.primary.backend == leaving.serial && next != shard.replicas.end())
@@ -43,8 +45,10 @@ void finish_removal(cluster::ClusterMap& map, const OperatorRequest& removal) {
     std::erase_if(shard.replicas, [&](const cluster::ShardReplica& one) {
       return one.server.backend == leaving.serial || one.server == shard.primary;
     });
+    // By default, a shard that has become a pair needs only one copy.
+    if (pool.spec.min_copies == 0 && cluster::servers_of(map, pool, shard).size() < 3)
+      shard.min_copies = 1;
   }
-  map.backends.at(leaving.serial).state = cluster::BackendState::kRemoved;
 }
 
 /// Returns true if some keys of a pool that is no quorum pool are at another server afterwards.

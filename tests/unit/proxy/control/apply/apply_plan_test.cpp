@@ -88,6 +88,20 @@ TEST_CASE("a min_copies of 1 comes before a removal, and the default after it") 
         "backend remove c:1; pool set --min-copies 0; ");
 }
 
+TEST_CASE("a shard of three shrinks to one server, also if its primary leaves first") {
+  cluster::ClusterMap map =
+      map_with_pool("consistency = 'all'\nbackends = [['a:1', 'b:1', 'c:1']]");
+  cluster::Shard& shard = map.pools.begin()->second.shards.front();
+  REQUIRE(shard.min_copies == 2);
+  shard.primary = {cluster::BackendSerial{3}, "process"};
+  shard.view = shard.since = 1;
+  shard.is_new = false;
+  const auto plan = plan_apply(pool_with_keys("consistency = 'all'\nbackends = ['b:1']"), map, {});
+  REQUIRE_MESSAGE(plan.ok(), plan.error());
+  REQUIRE(plan.value().steps.size() == 2);
+  CHECK(plan.value().steps.front().request.name == "c:1");
+}
+
 TEST_CASE("a pool gets stronger before its replicas change, and weaker afterwards") {
   const std::string plain = "backends = ['a:1']";
   const std::string copied =
