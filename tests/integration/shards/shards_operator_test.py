@@ -3,6 +3,7 @@ removing servers and shards."""
 
 import harness
 from harness import HOST, QUORATE, free_port, run, slow, wait_until
+from harness.counting_load import CountingLoad
 from harness.resp import Resp
 from harness.shards import ShardsTest
 from harness.threads import Background
@@ -66,6 +67,23 @@ class Operating(ShardsTest):
         self.primary_of(a, shards[1]).kill()
         wait_until(lambda: self.found_keys_or_none(a) == len(KEYS), "every key after a failover")
         self.assertIn("not applied: pool.p.consistency: all -> none", a.cli("status").stderr)
+
+    def test_a_server_that_has_come_or_restarted_under_none_becomes_all_without_an_error(self):
+        kept, removed, added = (self.shard_server() for _ in range(3))
+        (a,) = self.found("a", {"consistency": "async", "backends": [kept.address, removed.address]})
+        self.fill(a)
+        self.ok(a.cli("backend", "remove", removed.address, "--yes"))
+        self.set_consistency(a, "none")
+        self.ok(a.cli("backend", "add", added.address, "--yes"))
+        view = self.shards(a)[0]["view"]
+        kept.kill()
+        kept.start()
+        wait_until(lambda: self.shards(a)[0]["view"] > view, "the map to forget the process")
+        wait_until(lambda: self.found_keys_or_none(a) is not None, "both servers")
+        load = CountingLoad(self, [a] * 4, has_transactions=False)
+        self.set_consistency(a, "all")
+        wait_until(lambda: not any(shard.get("fencing") for shard in self.shards(a)), "the fences")
+        load.finish()
 
     def found_keys_or_none(self, member):
         with Resp(member.proxy.address()) as client:
