@@ -21,6 +21,10 @@ using wire::TextVerb;
 relay::Consumed TextDialect::step(Session& session, const char* begin, const char* end) {
   if (!session.authenticated) [[unlikely]]
     return log_in(session, begin, end);
+  // A bulk read may hold a whole line of keys. Their views need a reservation, as in feed_large().
+  if (std::cmp_greater(end - begin, limits::kReadBytes) &&
+      !std::string_view(begin, limits::kReadBytes).contains('\n')) [[unlikely]]
+    end = begin + limits::kReadBytes;
   const wire::MemcachedLimits limits{
       .value = static_cast<int64_t>(relay_.pools[session.pool].plan->limits.max_value)};
   switch (wire::frame_text_request(begin, end, limits, request_)) {
