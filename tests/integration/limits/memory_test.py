@@ -327,6 +327,13 @@ class OneClient(Test):
         for client in others:
             self.assertEqual(len(client.ask("EXEC")), 3 * MiB // len(piece))
 
+    def test_a_line_of_keys_has_its_bounds_also_if_one_bulk_read_holds_all_of_it(self):
+        pool = {"protocol": "memcached", "backends": [self.memcached().address], "max_split": "128KiB"}
+        with Resp(self.quorate({"p": pool}).address(), 60) as client:
+            client.send_raw((b"get" + b" a" * 200_000 + b"\r\n") * 50)
+            replies = {client.file.readline() for _ in range(50)}
+        self.assertEqual(replies, {b"SERVER_ERROR line is larger than max_split\r\n"})
+
     def test_no_buffer_keeps_the_size_of_a_long_key(self):
         proxy = self.pool("512MiB", workers=1)
         before = proxy.resident()
