@@ -28,6 +28,19 @@ class Counter(Background):
         return [(at, reply) for at, reply in enumerate(self.replies, 1) if reply != at][:3]
 
 
+class Sleeper(Background):
+    """Keeps a server slow, so that commands are always in flight there."""
+
+    def __init__(self, server):
+        super().__init__()
+        self.client = Resp(server.address)
+
+    def loop(self):
+        with self.client:
+            while not self.stopping.is_set():
+                self.client.ask("DEBUG", "SLEEP", 0.01)
+
+
 class Operating(ShardsTest):
     def fill(self, member):
         with Resp(member.proxy.address()) as client:
@@ -68,8 +81,9 @@ class Operating(ShardsTest):
         wait_until(lambda: self.found_keys_or_none(a) == len(KEYS), "every key after a failover")
         self.assertIn("not applied: pool.p.consistency: all -> none", a.cli("status").stderr)
 
+    @slow
     def test_a_server_that_has_come_or_restarted_under_none_becomes_all_without_an_error(self):
-        kept, removed, added = (self.shard_server() for _ in range(3))
+        kept, removed, added = (self.shard_server("--enable-debug-command", "yes") for _ in range(3))
         (a,) = self.found("a", {"consistency": "async", "backends": [kept.address, removed.address]})
         self.fill(a)
         self.ok(a.cli("backend", "remove", removed.address, "--yes"))
@@ -81,8 +95,9 @@ class Operating(ShardsTest):
         wait_until(lambda: self.shards(a)[0]["view"] > view, "the map to forget the process")
         wait_until(lambda: self.found_keys_or_none(a) is not None, "both servers")
         load = CountingLoad(self, [a] * 4, has_transactions=False)
-        self.set_consistency(a, "all")
-        wait_until(lambda: not any(shard.get("fencing") for shard in self.shards(a)), "the fences")
+        with Sleeper(kept), Sleeper(added):
+            self.set_consistency(a, "all")
+            wait_until(lambda: not any(shard.get("fencing") for shard in self.shards(a)), "the fences")
         load.finish()
 
     def found_keys_or_none(self, member):
