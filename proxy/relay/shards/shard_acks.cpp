@@ -69,8 +69,8 @@ ShardAcks::ShardAcks(Core& core, const Receiver& receiver, uint32_t serial, std:
 bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
   release();
   const bool has_held_writes = tracker_.holds_writes();
-  // Commands wait for the first promotion after `none`. Those in flight are of `none`, so that
-  // promotion need not end them, as the opening of a shard does not.
+  // The first promotion after `none` ends no command, as the opening of a shard does not. Those in
+  // flight were sent under `none`.
   const bool awaits_promotion = plan.is_switching_over && !plan.is_promoted;
   const uint32_t since = awaits_promotion ? plan.view + 1 : plan.since;
   const bool is_new_primary_term = tracker_.adopt({.primary = plan.primary,
