@@ -103,7 +103,8 @@ void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const clus
   shard.has_sequence = agreed.sequence_since != 0;
   shard.is_promoted = !agreed.primary.run_id.empty();
   shard.has_failover_target = cluster::has_failover_target(map, agreed);
-  // Under `none`, the map may name no process. A promotion then names one; see ShardAcks::adopt().
+  // Under `none`, the map may name no process. The promotion that names one ends the commands in
+  // flight.
   const bool awaits_promotion =
       pool.has_shard_replicas() && agreed.was_none && agreed.is_open() && !shard.is_promoted;
   shard.is_switching_over = agreed.failover_target != cluster::BackendSerial{} || awaits_promotion;

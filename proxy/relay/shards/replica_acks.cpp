@@ -55,10 +55,7 @@ bool ReplicaAcks::takes(Link& link, const ReplyPiece& piece) {
   const Server& server = servers_[link.backend()];
   if (link.opening() > server.demoted_at) {
     if (server.is_primary) [[likely]] {
-      // Commands wait for the first promotion after `none`, so this one was sent under `none`. No
-      // round could confirm it, because the worker opens no link to the server meanwhile.
-      if (core_.backends.of(link).is_switching_over() &&
-          core_.backends.plan_of(link.backend()).mark_check.is_pending) [[unlikely]]
+      if (server.shard->awaits_first_promotion()) [[unlikely]]
         return false;
       list(*server.shard);
       server.shard->hold(link, *session, piece);

@@ -69,15 +69,13 @@ ShardAcks::ShardAcks(Core& core, const Receiver& receiver, uint32_t serial, std:
 bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
   release();
   const bool has_held_writes = tracker_.holds_writes();
-  // The first promotion after `none` ends no command, as the opening of a shard does not. Those in
-  // flight were sent under `none`.
-  const bool awaits_promotion = plan.is_switching_over && !plan.is_promoted;
-  const uint32_t since = awaits_promotion ? plan.view + 1 : plan.since;
   const bool is_new_primary_term = tracker_.adopt({.primary = plan.primary,
                                                    .view = plan.view,
-                                                   .since = since,
+                                                   .since = plan.since,
                                                    .awaited = plan.awaited,
                                                    .lacks_copies = plan.lacks_copies});
+  if (is_new_primary_term || plan.is_promoted || !plan.is_switching_over)
+    awaits_first_promotion_ = false;
   sequence_.adopt(plan.has_sequence, plan.view, plan.since);
   if (is_new_primary_term || awaited_ != plan.awaited) set_unacked(false);
   if (is_new_primary_term) {

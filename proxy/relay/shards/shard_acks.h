@@ -47,6 +47,10 @@ class ShardAcks {
   link::Backend& primary() const { return *primary_; }
   /// Returns the former primary whose commands are being settled, or nullptr.
   link::Backend* former_primary() const { return settlement_.former_primary(); }
+  /// Returns true if the shard has left `none`, and no plan since then has named its primary's
+  /// process. The worker has a view below the fence of that promotion, so it may still reply as
+  /// under `none`. It must, because it opens no link for a round meanwhile.
+  bool awaits_first_promotion() const { return awaits_first_promotion_; }
   const SequenceTracker& sequence() const { return sequence_; }
 
   /// Returns true if a new primary term has begun; the waiting replies are then in doubt. Closes
@@ -137,6 +141,7 @@ class ShardAcks {
   Settlement settlement_;
   link::Backend* primary_ = nullptr;
   std::vector<cluster::BackendId> awaited_;
+  bool awaits_first_promotion_ = true;
 
   std::atomic<uint32_t>* unacked_ = nullptr;  // the counter, while it counts this shard
   Round released_before_ = 0;                 // the last released round when the count began
