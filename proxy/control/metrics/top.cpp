@@ -13,7 +13,9 @@ namespace quorate::control {
 
 namespace {
 
-/// A key whose count has a larger relative standard error may have been sampled by chance.
+/// A key may have been sampled by chance, if it has fewer samples and a larger relative standard
+/// error.
+constexpr uint64_t kSamplesOfHotKey = 20;
 constexpr double kLargestError = 1.0 / 3;
 
 // The near cache pays for a key that is read much more often than it is written.
@@ -187,7 +189,8 @@ std::vector<Top::HotKey> Top::hot_keys(cluster::PoolId pool) const {
   std::vector<HotKey> hot;
   for (const auto& [key, count] : keys_of(pool)) {
     const auto uses = static_cast<double>(count.uses);
-    if (std::sqrt(count.variance) > kLargestError * uses) continue;
+    if (count.samples < kSamplesOfHotKey && std::sqrt(count.variance) > kLargestError * uses)
+      continue;
     const double share = uses / static_cast<double>(all_uses);
     const bool suits_near_cache =
         count.uses >= kUsesWorthCaching && count.samples >= kSamplesWorthCaching &&
