@@ -156,7 +156,8 @@ base::Result<std::string, std::string> read_token(uint16_t port) {
 bool remove_token(uint16_t port) {
   const std::string path = directory() + name_of(port);
   const common::Descriptor file = open_token(path);
-  if (!file.is_open() && errno == ENOENT) return true;
+  // A link, or the file of another user, is nobody's token.
+  if (!file.is_open() && errno != ELOOP && errno != EACCES) return errno == ENOENT;
   if (is_own_file(file) && (::flock(file.number(), LOCK_EX | LOCK_NB) != 0 || !is_own_file(file)))
     return false;
   ::unlink((directory() + note_name_of(port)).c_str());

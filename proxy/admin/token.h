@@ -1,4 +1,4 @@
-// The token that authorizes changes through the admin port. Each process writes a new token to a
+// The token that authorizes changes through the admin port. A proxy writes its token to a
 // file that only its user can read. So `quorate reload` needs no setup, and a web page is refused.
 // Proxies that have one port number at several addresses share the file. Each holds a shared lock
 // on it, and the last one deletes it.
