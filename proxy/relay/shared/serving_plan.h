@@ -77,7 +77,7 @@ struct ShardPlan {
   std::vector<cluster::BackendId> replicas;  ///< all of them, also those that still join
   std::vector<cluster::BackendId> awaited;   ///< the replicas that are awaited or in sync
   bool has_failover_target = false;          ///< a replica is promoted if the primary fails
-  bool is_switching_over = false;            ///< a switchover is running; commands wait
+  bool is_switching_over = false;            ///< commands wait for a planned promotion
   bool is_promoted =
       true;  ///< false while an operator's choice for the primary may still replicate
   bool has_sequence = false;  ///< writes of `all` raise the number of cluster/data_mark.h
