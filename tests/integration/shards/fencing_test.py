@@ -163,6 +163,7 @@ class Fencing(LossesTest):
     def test_an_estimate_without_a_basis_is_unknown(self):
         self.found_and_cut()
         self.writer.stop()
+        self.wait_until_noted([self.member])  # the span begins at a poll, and the shard may be younger than one
         self.primary.freeze()  # the same as a primary that only the outdated proxy reaches
         self.assertRegex(self.failover(self.member, "unread")["lost"], "^possibly some of the writes from .* on;")
 
