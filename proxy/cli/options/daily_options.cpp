@@ -141,7 +141,7 @@ void add_token_command(CLI::App& app, int& result) {
   auto* token = app.add_subcommand("token", "print the token that a proxy's admin page asks for");
   add_admin_option(*token, *admin);
   token->footer(
-      "Run it on the proxy's host, as its user or as root. Each start makes a new token.");
+      "Run it on the proxy's host, as its user or as root. A start may change the token.");
   token->callback([admin, &result] { result = run_token(*admin, std::cout, std::cerr); });
 }
 
