@@ -48,7 +48,8 @@ NEEDS_REDIS_PY = "needs redis-py: install python3-redis"
 NEEDS_ROOT = "needs the rights of root"
 
 # The address is random, so that no other run takes a port between free_port() and listen().
-HOST = "127.%d.%d.%d" % tuple(random.SystemRandom().randrange(1, 255) for _ in range(3))
+# Its length is fixed, because it decides where `status` wraps a table.
+HOST = "127.%d.%d.%d" % tuple(random.SystemRandom().randrange(100, 255) for _ in range(3))
 
 REPORTS = re.compile(r"assertion failed|Sanitizer|runtime error:|pure virtual|terminate called")
 

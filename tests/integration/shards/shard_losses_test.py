@@ -72,9 +72,8 @@ class ReadBack(LossesTest):
             self.assertEqual(member.proxy.metric("quorate_lost_writes_estimated"), 0)
             self.assertEqual(member.proxy.metric("quorate_failovers_total"), 1)
             wait_until(lambda: 'lost="203 writes' in member.proxy.log(), "the count in the log")
-        self.assertIn(
-            f"kept in {loss['file']} in the data_dir of member {loss['member']}", self.members[1].cli("status").stdout
-        )
+        status = " ".join(self.members[1].cli("status").stdout.split())
+        self.assertIn(f"kept in {loss['file']} in the data_dir of member {loss['member']}", status)
 
     def test_redis_7_4_hands_its_writes_back(self):
         self.lose_and_replay(harness.newer_redis("7.4"))
@@ -221,7 +220,7 @@ class Watching(LossesTest):
         for command in (["backend", "list"], ["pool", "list"]):
             self.assertIn(warning, member.cli(*command).stderr)
         self.assertRegex(
-            member.cli("status").stdout, rf"(?s)only one copy\n.*takeover +{primary.address} +{replica.address}"
+            member.cli("status").stdout, rf"(?s)only one copy\n.*takeover +{primary.address}\s+TO: {replica.address}"
         )
         self.assertEqual(replicas(), "1")
         code, ready = member.get("/readyz?verbose")
