@@ -99,6 +99,9 @@ void World::run() {
     const auto failure = static_cast<Failure>(random_.below(is_clean_ ? 4 : 5));
     fail_over(failure == Failure::kLoopingScript ? harm_ : failure);
   }
+  // Users take turns of 100 ms. A long rest has pauses of a second, and would make each turn last
+  // longer than a command waits.
+  for (int i = 0; i < 10 && connected_users_ != 0; ++i) rest(120ms);
   rest(12s);
   for (const Client& client : clients_) {
     const bool may_sleep = client.pops && servers_.all[servers_.primary].lists["jobs"].empty();
