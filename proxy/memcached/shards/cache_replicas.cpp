@@ -109,6 +109,13 @@ void CacheReplicas::adopt_migrations() {
         .max_bytes = relay_.memory.share(kCopiesDivisor) / migrations_.size()};
     for (const cluster::BackendId node : pool.nodes)
       config.servers.push_back(server_of(node, true));
+    for (const OpenWrites& open : open_) {
+      if (relay_.backends[open.server].pool() != id) continue;
+      for (const auto& [place, write] : open.writes) {
+        migration.invalidator.on_still_open(write, open.server, config.routes.get(),
+                                            relay_.turn.now());
+      }
+    }
     migration.invalidator.adopt(config, relay_.turn.now());
     carry_out(migration);
   }

@@ -14,6 +14,10 @@ constexpr base::Duration kBetweenOwedRequests = std::chrono::milliseconds(100);
 /// No further owed delete is sent while so many deletes are in flight.
 constexpr size_t kOwedAtOnce = 256;
 
+bool moves(const relay::ItemRoutes* routes, std::string_view key) {
+  return routes != nullptr && routes->from.owner(key) != routes->to.owner(key);
+}
+
 }  // namespace
 
 void MigrationInvalidator::adopt(const Config& config, base::Instant now) {
@@ -50,9 +54,8 @@ void MigrationInvalidator::adopt(const Config& config, base::Instant now) {
 }
 
 bool MigrationInvalidator::concerns(const Write& write) const {
-  if (routes_ == nullptr) return false;
-  if (write.kind == Write::Kind::kFlush) return !routes_->is_cut_over;
-  return routes_->from.owner(write.key) != routes_->to.owner(write.key);
+  if (write.kind == Write::Kind::kFlush) return routes_ != nullptr && !routes_->is_cut_over;
+  return moves(routes_.get(), write.key);
 }
 
 bool MigrationInvalidator::is_idle() const {
@@ -87,6 +90,13 @@ MigrationInvalidator::Ticket MigrationInvalidator::on_ended(const Write& write,
   if (server != target) ticket = send({target, removal, true}, now);
   if (write.kind == Write::Kind::kChange) warm(write, source, target, now);
   return mutated(Mutation::kReplyAtOnce) ? 0 : ticket;
+}
+
+void MigrationInvalidator::on_still_open(const Write& write, cluster::BackendId server,
+                                         const relay::ItemRoutes* next, base::Instant now) {
+  if (write.kind == Write::Kind::kFlush || !concerns(write) || moves(next, write.key)) return;
+  const cluster::BackendId target = routes_->to.owner(write.key);
+  if (server != target) send({target, {.kind = Write::Kind::kRemove, .key = write.key}, true}, now);
 }
 
 MigrationInvalidator::Ticket MigrationInvalidator::send(Delete request, base::Instant now) {

@@ -60,6 +60,11 @@ class MigrationInvalidator {
   void on_sent(const Write& write, cluster::BackendId server);
   /// `server` has answered the write, or will never answer it.
   Ticket on_ended(const Write& write, cluster::BackendId server, base::Instant now);
+  /// Takes a write that has not ended, before adopt() gets the routes `next`. If these no longer
+  /// move its key, the write is followed by its delete now. The migration did not wait for it, if
+  /// this proxy had lost its session.
+  void on_still_open(const Write& write, cluster::BackendId server, const relay::ItemRoutes* next,
+                     base::Instant now);
   /// Takes the end of a request from out(). `reply` is empty if the request got none.
   void on_reply(const Tag& tag, std::string_view reply, base::Instant now, base::WallTime wall);
   /// A new connection to `server` is ready. It may lead to a new process, with tokens of its own.

@@ -9,5 +9,7 @@ add_test(NAME simulation/memcached COMMAND memcached_simulation --seeds ${seeds}
 quorate_seed_test(memcached late_map 143087)
 # A new primary forgot a key late, and had given the old value to the other replica by then.
 quorate_seed_test(memcached late_delete 1243243)
+# A write at the source was answered after the end of the migration, and no delete followed it.
+quorate_seed_test(memcached late_write 1799465704615672)
 add_test(NAME simulation/memcached/twice
          COMMAND memcached_simulation --seeds ${again} --from 50000 --twice --allow-zero)

@@ -306,6 +306,10 @@ void MigrationWorld::adopt(Proxy& proxy) {
   config.routes = control::item_routes_of(*map_, pool(), ids);
   say("proxy %d adopts epoch %d", proxy.number, static_cast<int>(pool().epoch));
   adopt_shards(proxy);
+  const size_t requests = proxy.invalidator->out().requests.size();
+  for (const auto& [fence, open] : proxy.open_writes)
+    proxy.invalidator->on_still_open(open.first, open.second, config.routes.get(), now());
+  if (proxy.invalidator->out().requests.size() != requests) reach("late_write");
   proxy.invalidator->adopt(config, now());
   carry_out(proxy);
 }
@@ -370,6 +374,7 @@ void MigrationWorld::write(Proxy& proxy, size_t key, bool removes) {
   const Write told{removes ? Write::Kind::kRemove : Write::Kind::kChange, keys_[key]};
   const uint64_t fence = proxy.map->pools.at(kPool).migration_fence;
   const bool is_deaf = proxy.deaf_since != base::kNever;
+  const auto open = proxy.open_writes.emplace(fence, std::pair(told, id));
   const auto execute = [=, this, &proxy] {
     std::string version = std::to_string(++last_version_);
     say("%d at %zu: write %s of key %zu", proxy.number, server, version.c_str(), key);
@@ -380,7 +385,7 @@ void MigrationWorld::write(Proxy& proxy, size_t key, bool removes) {
   };
   const auto on_reply = [=, this, &proxy](std::string_view reply) {
     const auto acknowledge = [=, this, &proxy, version = std::string(reply)] {
-      if (--proxy.open_writes[fence] == 0) proxy.open_writes.erase(fence);
+      proxy.open_writes.erase(open);
       if (version.empty()) return;
       ++counts[kWrites];
       say("proxy %d acknowledges %s", proxy.number, version.c_str());
@@ -398,8 +403,10 @@ void MigrationWorld::write(Proxy& proxy, size_t key, bool removes) {
     }
     at(now(), [this, &proxy] { carry_out(proxy); });
   };
-  if (is_fenced(proxy, server) || !send(proxy, server, execute, on_reply)) return;
-  ++proxy.open_writes[fence];
+  if (is_fenced(proxy, server) || !send(proxy, server, execute, on_reply)) {
+    proxy.open_writes.erase(open);
+    return;
+  }
   if (const auto& shard = proxy.shards[server % kNodes]) shard->on_sent(told, id, now());
   proxy.invalidator->on_sent(told, id);
   carry_out(proxy);

@@ -66,8 +66,9 @@ class MigrationWorld : public kit::EventQueue {
     std::unique_ptr<memcached::MigrationInvalidator> invalidator{};
     std::array<std::unique_ptr<memcached::ShardInvalidator>, kNodes> shards{};
     std::map<memcached::MigrationInvalidator::Ticket, Action> replies{};
-    std::map<uint64_t, uint32_t> open_writes{};  ///< by the fence that the proxy knew
-    base::Instant deaf_since = base::kNever;     ///< it hears no map, and loses its session
+    /// With their servers, by the fence that the proxy knew.
+    std::multimap<uint64_t, std::pair<memcached::Write, cluster::BackendId>> open_writes{};
+    base::Instant deaf_since = base::kNever;  ///< it hears no map, and loses its session
     base::Instant lease_until = base::kNever;
     std::array<uint64_t, kServers> fences{};  ///< as the servers have shown them
   };
