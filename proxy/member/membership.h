@@ -90,6 +90,8 @@ struct PeerUpcalls {
   ClockSync* clock_sync = nullptr;
   /// Returns max_memory in bytes, which bounds the peers' incomplete messages.
   std::function<size_t()> max_memory = [] { return SIZE_MAX; };
+  /// Returns false while max_memory has no room for the large replies of peers.
+  std::function<bool()> has_room = [] { return true; };
   /// Gets the size of each read from a peer. These bytes may stay in memory.
   std::function<void(size_t bytes)> on_received = [](size_t) {};
 };

@@ -129,6 +129,8 @@ class Connection {
   size_t waiting_bytes() const { return waiting_.bytes(); }
   /// See PieceQueue::limit_lanes().
   void limit_lanes(size_t bytes) { waiting_.limit_lanes(bytes); }
+  /// See PieceReader::drop_replies_above().
+  void drop_replies_above(size_t bytes) { pieces_.drop_replies_above(bytes); }
   size_t queued_bytes() const { return queued_bytes_; }
   /// Returns the memory used by incomplete input, plus the unsent output for a restricted peer.
   size_t held_bytes() const;

@@ -45,7 +45,7 @@ inline constexpr size_t kMaxHandshakeBytes = 4096;
 struct Frame {
   FrameKind kind{};
   std::string_view payload;  ///< valid until the next call of the decoder
-  /// The rest of a message that arrived in pieces.
+  /// The rest of a message that arrived in pieces, or one empty piece if that rest was dropped.
   std::vector<std::string> more{};
 };
 

@@ -75,7 +75,7 @@ PieceReader::Step PieceReader::add(std::string_view piece) {
     announced_ += lane.size;
   }
   lane.message.kind = kind;
-  lane.message.pieces.emplace_back(bytes);
+  if (!lane.is_dropped()) lane.message.pieces.emplace_back(bytes);
   lane.left = left;
   if (left > 0) return Step::kMore;
   announced_ -= std::exchange(lane.size, 0);
@@ -83,11 +83,20 @@ PieceReader::Step PieceReader::add(std::string_view piece) {
   return Step::kWhole;
 }
 
+void PieceReader::drop_replies_above(size_t bytes) {
+  for (Lane& lane : lanes_) {
+    if (lane.size <= bytes || lane.message.kind != FrameKind::kForwardReply) continue;
+    lane.message.pieces.resize(1);
+    lane.message.pieces.emplace_back();
+  }
+}
+
 size_t PieceReader::held_bytes() const {
   size_t held = 0;
   // Count the overhead of each piece too, which dominates for tiny pieces.
   for (const Lane& lane : lanes_) {
-    held += lane.size - lane.left + lane.message.pieces.capacity() * 2 * sizeof(std::string);
+    held += lane.message.pieces.capacity() * 2 * sizeof(std::string);
+    held += lane.is_dropped() ? lane.message.pieces.front().size() : lane.size - lane.left;
   }
   return held;
 }

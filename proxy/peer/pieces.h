@@ -83,6 +83,9 @@ class PieceReader {
   };
   /// REQUIRES: add() has just returned kWhole.
   Message take() { return std::move(whole_); }
+  /// Drops all but the first piece of each incomplete reply above `bytes`, also the pieces that are
+  /// still to come. Such a message is complete with one empty piece in their place.
+  void drop_replies_above(size_t bytes);
   /// Returns the memory that unfinished messages take.
   size_t held_bytes() const;
 
@@ -91,6 +94,8 @@ class PieceReader {
     Message message;
     size_t size = 0;  ///< the announced size of the message
     size_t left = 0;  ///< bytes still missing; 0 if the lane is free
+
+    bool is_dropped() const { return !message.pieces.empty() && message.pieces.back().empty(); }
   };
   std::array<Lane, kLanes> lanes_;
   size_t announced_ = 0;  ///< the sum of the lanes' sizes

@@ -301,6 +301,7 @@ member::Upcalls Process::membership_upcalls() {
     fleet_.on_message(from, bytes);
   };
   peers.max_memory = [this] { return facts_.memory.limit.load(); };
+  peers.has_room = [this] { return facts_.memory.use() <= facts_.memory.full_mark(); };
   peers.on_received = [this](size_t bytes) { memory_monitor_.on_received(bytes); };
   return upcalls;
 }

@@ -84,7 +84,8 @@ class LocalRun {
   }
 
   BaseState state_;
-  std::string value_;  // the key's string as a bulk, or empty if it is not known
+  std::string_view value_;  // the key's string as a bulk, or empty if it is not known
+  std::string new_value_;
   const int64_t now_ms_;
   Plan step_;
   bool has_new_value_ = false;
@@ -135,7 +136,7 @@ void LocalRun::read(const QuorumCommand& member) {
   step_.reply.clear();
   if (has_server_read_) return;
   finish_read(member, {state_.version, state_.type, state_.expires_at_ms, {}},
-              is_string ? std::string_view(value_) : "_\r\n", now_ms_, step_.reply);
+              is_string ? value_ : "_\r\n", now_ms_, step_.reply);
 }
 
 void LocalRun::write(const QuorumCommand& member) {
@@ -148,8 +149,9 @@ void LocalRun::write(const QuorumCommand& member) {
   if (step_.kind == Plan::Kind::kFull) {
     has_new_value_ = true;
     state_.type = step_.type;
-    value_.clear();
-    if (state_.present()) wire::append_bulk(value_, step_.payload);
+    new_value_.clear();
+    if (state_.present()) wire::append_bulk(new_value_, step_.payload);
+    value_ = new_value_;
     has_existed_ |= state_.present() || step_.may_make_key;
   } else if (step_.body == acceptor::Body::kNothing) {
     has_new_expiry_ = true;
@@ -310,6 +312,9 @@ PlannedMember take_planned_member(std::span<const std::string_view>& arguments) 
 void GroupReply::add(std::string_view reply) {
   wire::RespCursor cursor(reply);
   cursor.skip();
+  // Without room for the framing, its few bytes would copy a large reply once more.
+  constexpr size_t kFramingBytes = 64;
+  if (reply.size() > kMaxGroupBytes) out_.reserve(out_.size() + reply.size() + kFramingBytes);
   wire::append_bulk(out_, cursor.at_end() ? reply : std::string_view());
   ++count_;
 }

@@ -175,7 +175,9 @@ void PeerPort::take_input(uint64_t id, bool is_new) {
   if (still != nullptr && still->was_established()) {
     // The peer is expected to have the same max_memory.
     constexpr size_t kLanesDivisor = 32;
-    still->connection()->limit_lanes(upcalls_.max_memory() / kLanesDivisor);
+    const size_t lanes = upcalls_.max_memory() / kLanesDivisor;
+    still->connection()->limit_lanes(lanes);
+    if (!upcalls_.has_room()) still->connection()->drop_replies_above(lanes);
     keep_budget(*still);
   }
   if (is_new || taken.others || still == nullptr) finish_event();

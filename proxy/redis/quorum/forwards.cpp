@@ -47,7 +47,8 @@ uint64_t take_number(char letter, std::string_view& bytes) {
 /// Returns one byte for `end`, followed by the reply.
 std::string encode_outcome(End end, std::string_view reply) {
   std::string text(1, static_cast<char>(end));
-  return text.append(reply);
+  text.append(reply);
+  return text;
 }
 
 }  // namespace

@@ -171,12 +171,13 @@ bool Forwarding::on_reply(raft::MemberId from, std::string_view bytes, member::P
 void Forwarding::admit_reply(relay::Forward& forward) {
   size_t size = forward.bytes.size();
   for (const std::string& piece : forward.more) size += piece.size();
-  if (size <= kSmallReplyBytes) return;
+  const bool is_dropped = !forward.more.empty() && forward.more.back().empty();
+  if (size <= kSmallReplyBytes && !is_dropped) return;
   auto room = std::make_shared<base::Reservation>();
   room->resize(budget_.reserved, size * kCopiesOfReply);
   // A busy worker's mailbox can collect many modest replies before that worker sheds a client.
   const size_t max = budget_.is_modest(room->bytes()) ? budget_.limit.load() : budget_.full_mark();
-  if (budget_.use() <= max) {
+  if (budget_.use() <= max && !is_dropped) {
     forward.room = std::move(room);
     return;
   }

@@ -100,6 +100,28 @@ TEST_CASE("long messages beyond the room of the lanes travel one by one, beside 
                                                   {FrameKind::kForward, joined(second)}});
 }
 
+TEST_CASE("a long reply without room keeps only its first piece, and a command stays whole") {
+  using Pieces = std::vector<std::string>;
+  const std::string large(100'000, 'x');
+  PieceReader reader;
+  REQUIRE(reader.add(piece(0, FrameKind::kForwardReply, 200'001, "head")) == Step::kMore);
+  REQUIRE(reader.add(piece(0, FrameKind::kForwardReply, 100'001, large)) == Step::kMore);
+  REQUIRE(reader.add(piece(1, FrameKind::kForward, 100'000, "command")) == Step::kMore);
+  REQUIRE(reader.add(piece(2, FrameKind::kForwardReply, 1, "short")) == Step::kMore);
+  reader.drop_replies_above(1000);
+  REQUIRE(reader.add(piece(0, FrameKind::kForwardReply, 1, large)) == Step::kMore);
+  CHECK(reader.held_bytes() < 1000);
+  REQUIRE(reader.add(piece(0, FrameKind::kForwardReply, 0, "z")) == Step::kWhole);
+  CHECK(reader.take().pieces == Pieces{"head", ""});
+  REQUIRE(reader.add(piece(1, FrameKind::kForward, 0, large)) == Step::kWhole);
+  CHECK(reader.take().pieces == Pieces{"command", large});
+  REQUIRE(reader.add(piece(2, FrameKind::kForwardReply, 0, "z")) == Step::kWhole);
+  CHECK(reader.take().pieces == Pieces{"short", "z"});
+  REQUIRE(reader.add(piece(0, FrameKind::kForwardReply, 1, "next")) == Step::kMore);
+  REQUIRE(reader.add(piece(0, FrameKind::kForwardReply, 0, "z")) == Step::kWhole);
+  CHECK(reader.take().pieces == Pieces{"next", "z"});
+}
+
 TEST_CASE("a reply for which the queue has no room waits, and the connection goes on") {
   Pair pair(member_options(1), member_options(2), {.queue_bytes = 1000});
   pair.settle();
