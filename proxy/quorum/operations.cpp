@@ -190,7 +190,7 @@ void Operations::answer_unknown(Operation& operation, std::string_view why) {
 void Operations::finish(Operation& operation) {
   ASSERT(operation.caller.is_answered);
   listener_.on_operation_finished(operation);
-  // The reply is copied twice on its way out. These copies of a large value make room for that.
+  // The reply is copied twice on its way out. Freeing these buffers now makes room for that.
   for (std::string* text : {&operation.read_reply, &operation.plan.reply}) {
     if (text->capacity() > limits::kWarmBytes) base::release(*text);
   }
