@@ -119,10 +119,14 @@ void InDoubtRequests::settle(link::Backend& primary, const Judge& judge, uint8_t
                        (!pending.is_write && has_attempts && !have_written.contains(session));
     if (pending.is_write && outcomes[i] != Applied::kNo) have_written.insert(session);
   }
+  std::set<const Session*> have_resent;
   for (size_t i = 0; i < requests.size(); ++i) {
     InDoubtRequest& request = requests[i];
-    const bool is_applied =
-        outcomes[i] == Applied::kYes || mutated(SettlementMutation::kReleaseFirstReply);
+    const Session* session = core_.joins.session_of(request.pending);
+    // The reply of this read would be older than that of an earlier request which runs again.
+    const bool is_stale = !request.pending.is_write && have_resent.contains(session);
+    const bool is_applied = (outcomes[i] == Applied::kYes && !is_stale) ||
+                            mutated(SettlementMutation::kReleaseFirstReply);
     if (is_applied && request.reply && request.pending.is_write && lacks_copies) {
       keep(primary, request);
     } else if (is_applied && request.reply && !mutated(SettlementMutation::kResendAnswered)) {
@@ -131,6 +135,7 @@ void InDoubtRequests::settle(link::Backend& primary, const Judge& judge, uint8_t
     } else if (is_repeatable[i] || (is_applied && request.reply)) {
       drop_reply(request);
       if (request.pending.is_write) request.pending.missing_from = history;
+      have_resent.insert(session);
       resend(primary, request);
     } else {
       drop_reply(request);

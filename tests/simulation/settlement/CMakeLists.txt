@@ -7,3 +7,5 @@ target_link_libraries(settlement_simulation PRIVATE relay_loop)
 add_test(NAME simulation/settlement COMMAND settlement_simulation --seeds ${seeds})
 # The link of an ack round broke, and a read was sent again after its client's next read had run.
 quorate_seed_test(settlement overtaken_read 5018400)
+# A read was sent again, and its client's next read on another link kept its older reply.
+add_test(NAME simulation/settlement/stale_read COMMAND settlement_simulation --seed 1799477240531932)
