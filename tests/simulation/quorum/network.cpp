@@ -324,8 +324,8 @@ Instant World::strike_forward(uint32_t from, uint32_t to, Instant arrives) {
   const uint64_t kind = random_.below(3);
   const bool is_late = kind == 0;
   at(is_late ? now() : arrives + delay(), [this, from, to, kills = kind == 1] {
-    if (kills && !is_calm_) return kill_proxy(to);
-    cut_peers(from, to);
+    if (is_calm_) return;  // a slow forward may arrive after the faults have ended
+    kills ? kill_proxy(to) : cut_peers(from, to);
   });
   return arrives + std::chrono::microseconds(is_late ? random_.between(1, profile_.timeout_us) : 0);
 }
