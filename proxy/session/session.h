@@ -271,6 +271,8 @@ struct Session : link::Channel, SlowPathFlags {
   size_t joined_bytes = 0;    ///< bytes of replies that wait for other fragments, or for replicas
   size_t expected_reply = 0;  ///< quorum pools: the size of recent replies; 0 before the first
   uint32_t last_write_slot = 0;  ///< slot of the last command that may change data
+  /// In a pool with `all` and `async` keys: the slot of the last `all` reply that had to wait.
+  uint32_t last_waiting_slot = UINT32_MAX;
   bool has_written = false;
   bool has_sent_exec = false;  ///< quorum pools: `expected_reply` also stands for a transaction
   /// Since the last WAIT, a write has gone to another pool than `listener_pool`, or has had an

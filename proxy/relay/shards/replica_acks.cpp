@@ -39,8 +39,7 @@ bool ReplicaAcks::concerns(const Pending& pending, const PoolPlan& plan) const {
   const bool reaches_client =
       pending.kind == PendingKind::kClient || (pending.kind == PendingKind::kReceiver &&
                                                core_.receivers[pending.receiver].serves_clients());
-  return reaches_client && !pending.needs_no_acks &&
-         AckTracker::must_wait(pending.is_write, plan.reads_early);
+  return reaches_client && AckTracker::must_wait(pending.is_write, plan.reads_early);
 }
 
 bool ReplicaAcks::takes(Link& link, const ReplyPiece& piece) {
@@ -51,6 +50,12 @@ bool ReplicaAcks::takes(Link& link, const ReplyPiece& piece) {
   Session* session =
       link.is_lent() ? core_.clients.find_live(link.owner) : core_.joins.session_of(pending);
   if (session == nullptr) return false;
+  if (pending.needs_no_acks) [[unlikely]] {
+    // A failover may send the earlier request again, and must then know of this one.
+    if (!session->slots.is_open(session->last_waiting_slot)) return false;
+  } else if (plan.has_other_consistency) [[unlikely]] {
+    if (const auto slot = core_.joins.slot_of(pending)) session->last_waiting_slot = *slot;
+  }
 
   const Server& server = servers_[link.backend()];
   if (link.opening() > server.demoted_at) {
@@ -209,7 +214,7 @@ bool ReplicaAcks::examine(Link& link) {
   const bool is_by_key = plan.has_other_consistency;
   bool waits = false;
   for (uint32_t i = pendings.size() - std::min(fresh, pendings.size()); i < pendings.size(); ++i) {
-    if (!concerns(pendings[i], plan)) continue;
+    if (pendings[i].needs_no_acks || !concerns(pendings[i], plan)) continue;
     if (!is_by_key) return true;
     pendings[i].needs_no_acks = has_only_async_keys(link, i, plan);
     waits = waits || !pendings[i].needs_no_acks;

@@ -64,7 +64,7 @@ class ReplicaAcks final : public Receiver {
     uint64_t demoted_at = 0;  ///< the connections up to this number belong to an ended primary term
   };
 
-  /// Returns true if the reply to the request reaches a client, and its consistency is "all".
+  /// Returns true if the reply to the request reaches a client, and would wait under "all".
   bool concerns(const link::Pending& pending, const PoolPlan& plan) const;
   /// Sends the marker behind the link's writes, unless the round has been that marker.
   void end_writes(link::Link& link);

@@ -9,3 +9,5 @@ add_test(NAME simulation/settlement COMMAND settlement_simulation --seeds ${seed
 quorate_seed_test(settlement overtaken_read 5018400)
 # A read was sent again, and its client's next read on another link kept its older reply.
 add_test(NAME simulation/settlement/stale_read COMMAND settlement_simulation --seed 1799477240531932)
+# A read was sent again, and saw its client's next write, whose `async` reply had not waited.
+add_test(NAME simulation/settlement/async_write COMMAND settlement_simulation --seed 49)

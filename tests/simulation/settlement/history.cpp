@@ -67,6 +67,10 @@ void check_jobs(const std::vector<Call>& calls, const std::deque<std::string>& l
 void check_history(const std::vector<Call>& calls, Lists lists) {
   check_log(calls, lists["log"]);
   check_jobs(calls, lists["jobs"]);
+  for (size_t i = 0; i < calls.size(); ++i) {
+    if (calls[i].kind == kEarlyRead)
+      require(number_in(calls[i]).value_or(0) == 0, "has seen a later write of its client", i);
+  }
 }
 
 }  // namespace quorate::settlement_simulation

@@ -2,7 +2,8 @@
 //
 // Each write appends its own number to the list "log", and each reply is that list's length. So the
 // list shows whether a write has run twice, was lost, or has overtaken another command of its
-// client. The list "jobs" is for pops.
+// client. The list "jobs" is for pops. An early read asks for an `async` key that its client writes
+// only later.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +16,7 @@
 namespace quorate::settlement_simulation {
 
 struct Call {
-  enum class Kind : uint8_t { kOther, kRead, kWrite, kPush, kPop };
+  enum class Kind : uint8_t { kOther, kRead, kWrite, kPush, kPop, kEarlyRead };
 
   Kind kind;
   uint64_t connection;

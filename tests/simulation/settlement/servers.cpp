@@ -77,6 +77,7 @@ std::string Servers::answer(Socket& socket, const Words& words) {
   if (name == "eval") return write(socket.backend, {"rpush", words[3], words[4]});
   if (name == "publish" && std::exchange(refuses_next_publish, false)) return "-BUSY script\r\n";
   if (name == "rpush" || name == "lpop" || name == "publish") return write(socket.backend, words);
+  if (name == "exists") return integer(server.lists.count(words[2]));
   if (name == "llen") {
     if (connection.is_tracking) connection.tracked.insert(words[1]);
     return integer(server.lists[words[1]].size());

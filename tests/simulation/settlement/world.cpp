@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <format>
 #include <memory>
 
 #include "backends/wire/resp_cursor.h"
@@ -27,6 +28,7 @@ struct Client {
   Socket* socket = nullptr;
   uint64_t connection = 0;
   std::deque<size_t> open_calls{};
+  uint64_t async_writes = 0;
 };
 
 class World {
@@ -65,6 +67,7 @@ class World {
   const uint32_t connected_users_;  // of three; 0 for a pool without users
   const Failure harm_;              // what a client does to a server in this world
   const bool is_clean_ = one_in(2);
+  const bool has_async_keys_;  // their writes are unknown even at a clean failover
   const bool closes_on_failure_ = one_in(2);
   const uint32_t main_links_ = one_in(3) ? 2 : 1;
   Servers servers_;
@@ -83,7 +86,8 @@ World::World(uint64_t seed, bool verbose)
     : random_(seed),
       verbose_(verbose),
       connected_users_(seed % 4 == 3 ? 1 + seed / 4 % 3 : 0),
-      harm_(seed % 2 == 0 ? Failure::kLoopingScript : Failure::kDeadlyRead) {
+      harm_(seed % 2 == 0 ? Failure::kLoopingScript : Failure::kDeadlyRead),
+      has_async_keys_(!is_clean_ && seed % 4 == 1) {
   const auto facts = std::make_shared<relay::ProcessFacts>();
   facts->workers = loops_.size();
   for (uint32_t worker = 0; worker < loops_.size(); ++worker)
@@ -119,6 +123,7 @@ std::shared_ptr<const relay::ServingPlan> World::plan() const {
   pool.consistency = cluster::Consistency::kAll;
   pool.closes_on_failure = closes_on_failure_;
   pool.limits = {.connections = main_links_};
+  if (has_async_keys_) pool.add_prefix({"async:", cluster::Consistency::kAsync});
   if (connected_users_ != 0) {
     static const auto users = wire::parse_acl_users(
                                   "user 0 on nopass ~* &* +@all\n"
@@ -336,6 +341,12 @@ void World::begin_command(Client& client) {
   using enum Call::Kind;
   if (client.open_calls.size() > (client.pops ? 0 : 8)) return;
   if (client.pops) return send(client, kPop, {"BLPOP", "none", "jobs", one_in(3) ? "0.05" : "0"});
+  if (has_async_keys_ && one_in(2)) {
+    const std::string key = std::format("async:{}:{}", client.connection, client.async_writes);
+    if (one_in(2)) return send(client, kEarlyRead, {"EXISTS", "none", key});
+    ++client.async_writes;
+    return send(client, kOther, {"RPUSH", key, "x"});
+  }
   const std::string number = std::to_string(calls_.size());
   switch (random_.below(12)) {
     case 0: send(client, kOther, {"WATCH", "none"}); [[fallthrough]];
