@@ -130,14 +130,23 @@ void Operations::set_executing(Operation& operation, bool is_executing) {
   executing = is_executing ? executing + 1 : executing - 1;
 }
 
+size_t Operations::if_modest(size_t bytes) const {
+  return bytes <= context_.options().value_bytes / 8 ? bytes : 0;
+}
+
 bool Operations::take_value(Operation& operation, size_t bytes) {
   if (bytes <= limits::kSmallValueBytes) return true;
-  if (value_bytes_ - operation.value_bytes > context_.options().value_bytes) {
+  const size_t max = context_.options().value_bytes;
+  // One large value can exceed the bound alone, so modest values have a little room beyond it.
+  const size_t modest = modest_bytes_ - if_modest(operation.value_bytes) + if_modest(bytes);
+  const bool has_own_room = if_modest(bytes) != 0 && modest <= max / 4;
+  if (value_bytes_ - operation.value_bytes > max && !has_own_room) {
     // A key's reads end in order. The first read must go on if the later reads keep values.
     const Operation* later = operation.key->first == &operation ? operation.next : nullptr;
     while (later != nullptr && later->value_bytes == 0) later = later->next;
     if (later == nullptr) return false;
   }
+  modest_bytes_ = modest;
   value_bytes_ += bytes - std::exchange(operation.value_bytes, bytes);
   return true;
 }
@@ -207,6 +216,7 @@ void Operations::end_with(Operation& operation, End end, std::string_view reply)
 void Operations::recycle() {
   for (const uint32_t index : ended_) {
     Operation& operation = *pool_[index];
+    modest_bytes_ -= if_modest(operation.value_bytes);
     value_bytes_ -= std::exchange(operation.value_bytes, 0);
     const size_t max_spare = std::min(limits::kSpareBytes, context_.options().cache_bytes);
     const size_t max = spare_bytes_ < max_spare ? limits::kWarmBytes : limits::kSmallBufferBytes;

@@ -132,6 +132,8 @@ class Operations {
  private:
   using Counts = std::array<uint32_t, 6>;  // by Origin
 
+  /// Returns `bytes` if a value of that size is modest, and else 0.
+  size_t if_modest(size_t bytes) const;
   Operation& make(Origin origin, uint64_t id, const redis::QuorumCommand& command);
   Key& key_of(std::string_view name);
   void enqueue(Operation& operation, Key& key);
@@ -148,7 +150,8 @@ class Operations {
   Counts counts_{};
   std::vector<uint32_t> executing_;  // the number of operations, by slot
   size_t value_bytes_ = 0;
-  size_t spare_bytes_ = 0;  // the buffers of the free operations
+  size_t modest_bytes_ = 0;  // the part of value_bytes_ that modest values take
+  size_t spare_bytes_ = 0;   // the buffers of the free operations
   KeyTable keys_{limits::kKnownKeys, context_.options().cache_bytes};
   std::vector<Key*> woken_keys_;
   std::vector<StepResult> step_results_;

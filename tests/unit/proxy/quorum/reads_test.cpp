@@ -22,6 +22,23 @@ TEST_CASE("quorum: a value that takes long is waited for, and not asked for with
   CHECK(scene.end_of(taken) == "ok $1 v");
 }
 
+TEST_CASE("quorum: only a modest value is read while another read exceeds the bound of values") {
+  constexpr size_t kBound = 128 * 1024;
+  for (const bool is_modest : {true, false}) {
+    CAPTURE(is_modest);
+    Scene scene(2, 3, 3, quorum::limits::kPartSize, SIZE_MAX, kBound);
+    const std::string value(is_modest ? kBound / 10 : kBound / 4, 'v');
+    REQUIRE(scene.call(0, {"set", "{k}", value}) == "ok +OK");
+    REQUIRE(scene.call(0, {"set", "{k}large", std::string(2 * kBound, 'v')}) == "ok +OK");
+    // The reads ask two backends each, in turns. So the first two wait for backend 1.
+    scene.hold(1, 1);
+    scene.submit(1, {"get", "{k}large"});
+    scene.submit(1, {"get", "{k}absent"});
+    const uint64_t read = scene.submit(1, {"get", "{k}"});
+    CHECK(scene.end_of(read).starts_with("ok ") == is_modest);
+  }
+}
+
 TEST_CASE("quorum: the value that is told is of the version that a majority has") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
