@@ -127,7 +127,8 @@ void InDoubtRequests::settle(link::Backend& primary, const Judge& judge, uint8_t
     const bool is_stale = !request.pending.is_write && have_resent.contains(session);
     const bool is_applied = (outcomes[i] == Applied::kYes && !is_stale) ||
                             mutated(SettlementMutation::kReleaseFirstReply);
-    if (is_applied && request.reply && request.pending.is_write && lacks_copies) {
+    const bool needs_copies = request.pending.is_write && !request.pending.needs_no_acks;
+    if (is_applied && request.reply && needs_copies && lacks_copies) {
       keep(primary, request);
     } else if (is_applied && request.reply && !mutated(SettlementMutation::kResendAnswered)) {
       ++primary.counters.settled;

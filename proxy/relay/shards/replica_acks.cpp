@@ -31,6 +31,12 @@ bool tells_no_data(const Pending& pending, std::string_view reply) {
   return !pending.is_write && (reply == "+QUEUED\r\n" || reply == "+OK\r\n");
 }
 
+/// The replies of several shards arrive in any order, so the later slot is kept.
+void note_waiting(Session& session, uint32_t slot) {
+  uint32_t& last = session.last_waiting_slot;
+  if (!session.slots.is_open(last) || static_cast<int32_t>(slot - last) > 0) last = slot;
+}
+
 }  // namespace
 
 // --- replies ---
@@ -51,10 +57,10 @@ bool ReplicaAcks::takes(Link& link, const ReplyPiece& piece) {
       link.is_lent() ? core_.clients.find_live(link.owner) : core_.joins.session_of(pending);
   if (session == nullptr) return false;
   if (pending.needs_no_acks) [[unlikely]] {
-    // A failover may send the earlier request again, and must then know of this one.
-    if (!session->slots.is_open(session->last_waiting_slot)) return false;
+    // A failover may send a waiting read again, unless it knows of a later write.
+    if (!pending.is_write || !session->slots.is_open(session->last_waiting_slot)) return false;
   } else if (plan.has_other_consistency) [[unlikely]] {
-    if (const auto slot = core_.joins.slot_of(pending)) session->last_waiting_slot = *slot;
+    if (const auto slot = core_.joins.slot_of(pending)) note_waiting(*session, *slot);
   }
 
   const Server& server = servers_[link.backend()];

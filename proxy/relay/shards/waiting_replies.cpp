@@ -200,7 +200,7 @@ void WaitingReplies::release_reads(Round round, InDoubtRequests& writes) {
 
 bool WaitingReplies::front_needs_copies() {
   const Entry& entry = entries_.front();
-  if (!entry.pending.is_write) return false;
+  if (!entry.pending.is_write || entry.pending.needs_no_acks) return false;
   std::string request;
   if (Link* link = entry.gated) {
     const bool is_kept =

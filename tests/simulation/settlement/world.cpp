@@ -67,7 +67,8 @@ class World {
   const uint32_t connected_users_;  // of three; 0 for a pool without users
   const Failure harm_;              // what a client does to a server in this world
   const bool is_clean_ = one_in(2);
-  const bool has_async_keys_;  // their writes are unknown even at a clean failover
+  const bool has_async_keys_;     // their writes are unknown even at a clean failover
+  const std::string absent_key_;  // it decides whether an early read waits for the replica
   const bool closes_on_failure_ = one_in(2);
   const uint32_t main_links_ = one_in(3) ? 2 : 1;
   Servers servers_;
@@ -87,7 +88,8 @@ World::World(uint64_t seed, bool verbose)
       verbose_(verbose),
       connected_users_(seed % 4 == 3 ? 1 + seed / 4 % 3 : 0),
       harm_(seed % 2 == 0 ? Failure::kLoopingScript : Failure::kDeadlyRead),
-      has_async_keys_(!is_clean_ && seed % 4 == 1) {
+      has_async_keys_(!is_clean_ && seed % 4 == 1),
+      absent_key_(seed % 8 == 1 ? "none" : "async:none") {
   const auto facts = std::make_shared<relay::ProcessFacts>();
   facts->workers = loops_.size();
   for (uint32_t worker = 0; worker < loops_.size(); ++worker)
@@ -343,7 +345,7 @@ void World::begin_command(Client& client) {
   if (client.pops) return send(client, kPop, {"BLPOP", "none", "jobs", one_in(3) ? "0.05" : "0"});
   if (has_async_keys_ && one_in(2)) {
     const std::string key = std::format("async:{}:{}", client.connection, client.async_writes);
-    if (one_in(2)) return send(client, kEarlyRead, {"EXISTS", "none", key});
+    if (one_in(2)) return send(client, kEarlyRead, {"EXISTS", absent_key_, key});
     ++client.async_writes;
     return send(client, kOther, {"RPUSH", key, "x"});
   }
