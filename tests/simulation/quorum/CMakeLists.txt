@@ -45,3 +45,6 @@ add_test(NAME simulation/quorum/byzantine
 add_test(NAME simulation/quorum/byzantine/scripts
          COMMAND quorum_simulation --mix byzantine --seeds ${few} --from 70000
                  --scripts --twice --allow-zero)
+# A former owner asked for a piece of a state that had changed, and only the model named a version.
+add_test(NAME simulation/quorum/stale_piece
+         COMMAND quorum_simulation --mix transactions --scripts --seed 1799506784002474)

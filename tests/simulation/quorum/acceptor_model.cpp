@@ -605,9 +605,12 @@ Answer AcceptorModel::on(const Target& target, const redis::acceptor::Piece& it)
   answer.meta = {};
   const Version copy{it.term, it.copy};
   if (slot.fence_term != it.term) {
-    answer.kind = AnswerKind::kStale;
+    answer = of(AnswerKind::kStale);
     answer.fence_term = slot.fence_term;
-  } else if (answer.kind == AnswerKind::kOk && it.cursor == "0" && !(copy < slot.copy)) {
+  } else if (answer.kind == AnswerKind::kOk && it.cursor == "0" && copy < slot.copy) {
+    answer.kind = AnswerKind::kOld;
+    answer.version = slot.copy;
+  } else if (answer.kind == AnswerKind::kOk && it.cursor == "0") {
     const std::string dump = value_of(std::string(target.key));
     List pieces;
     for (size_t from = 0; from < dump.size(); from += it.size)
