@@ -5,6 +5,7 @@
 
 #include "backends/redis/modules/module_commands.h"
 #include "backends/redis/newer_forms.h"
+#include "consensus/base/format.h"
 #include "consensus/base/text.h"
 #include "proxy/relay/shared/script_cache.h"
 

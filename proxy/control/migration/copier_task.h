@@ -9,6 +9,7 @@
 #include <string>
 
 #include "consensus/base/time.h"
+#include "consensus/cluster/persistence.h"
 #include "consensus/cluster/shard.h"
 #include "consensus/cluster/topology.h"
 
