@@ -213,6 +213,8 @@ void Process::list_components() {
       [this] { return !takeover_.is_taking_over() && membership_.handover().owns_data_dir(); }});
   components_.add(memory_monitor_);
   components_.add(workload_);
+  components_.add(stages_file_);  // a voter owns the data_dir only until its membership closes
+  components_.add(databases_file_);
   components_.add(fleet_);
   components_.add(membership_);  // once it is closed, no map and no answer reaches the rest
   components_.add(pages_);
@@ -235,8 +237,6 @@ void Process::list_components() {
   components_.add(migrations_);
   components_.emplace<control::PolicyReporter>(settings_, topology_, queries_, facts_);
   components_.emplace<control::RolloutDriver>(settings_, topology_);
-  components_.add(stages_file_);
-  components_.add(databases_file_);
   components_.add(discoverer_);
   components_.add(resolver_);
   components_.add(service_);

@@ -4,7 +4,9 @@ import json
 import os
 import pty
 import re
+import signal
 import subprocess
+from pathlib import Path
 
 import harness
 from config import applying
@@ -175,6 +177,24 @@ class InCluster(ApplyTest):
         self.ok(member.proxy.reload("--allow-hidden-keys"))
         self.run_flags = []
         restart_with(0).wait_until_ready()
+        self.assertEqual(self.found_keys(member.proxy), len(KEYS))
+
+    def test_a_voter_that_stops_during_a_slow_write_remembers_its_last_database(self):
+        self.preload("stalled_disk")
+        member, server = self.one_server()
+        folder = Path(member.data_dir)
+        wait_until((folder / "databases").exists, "the first write")
+        stall = folder / "databases.new.stalled"
+        stall.touch()
+        for database in 3, 0:
+            self.edit([member], backends=[{"address": server.address, "db": database}])
+            self.ok(member.proxy.reload("--allow-hidden-keys"))
+            wait_until((folder / "databases.new").exists, "the write to begin")
+        member.proxy.signal(signal.SIGTERM)
+        wait_until(lambda: member.proxy.events("stopping"), "the stop")
+        stall.unlink()
+        self.assertEqual(member.proxy.process.wait(60), 0)
+        member.start().proxy.wait_until_ready()
         self.assertEqual(self.found_keys(member.proxy), len(KEYS))
 
     def test_another_name_for_an_emulated_sentinel_hides_no_keys(self):
