@@ -47,13 +47,6 @@ bool may_have_written(const Pending& pending, const link::ReplyPiece& piece) {
          (pending.runs_script || !piece.first || !piece.view().starts_with('-'));
 }
 
-bool has_pending_write(const Link& link) {
-  for (uint32_t i = 0; i < link.pendings().size(); ++i) {
-    if (link.pendings()[i].is_write) return true;
-  }
-  return false;
-}
-
 }  // namespace
 
 ShardAcks::ShardAcks(Core& core, const Receiver& receiver, uint32_t serial, std::string channel)

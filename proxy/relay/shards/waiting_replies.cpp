@@ -19,6 +19,13 @@ constexpr uint32_t kKeptWaitingEntries = 4096;
 
 }  // namespace
 
+bool has_pending_write(const Link& link) {
+  for (uint32_t i = 0; i < link.pendings().size(); ++i) {
+    if (link.pendings()[i].is_write) return true;
+  }
+  return false;
+}
+
 void WaitingReplies::set_primary(link::Backend& primary, size_t max_bytes) {
   primary_ = &primary;
   max_bytes_ = max_bytes;
@@ -162,10 +169,10 @@ std::string_view WaitingReplies::front_bytes(const base::ByteChain& chain, size_
   return scratch_;
 }
 
-[[gnu::always_inline]] inline void WaitingReplies::release_front() {
+[[gnu::always_inline]] inline void WaitingReplies::release_front(bool has_copies) {
   const Entry entry = take(true);
   if (entry.gated != nullptr) {
-    open_gate(entry);
+    open_gate(entry, has_copies);
   } else {
     core_.delivery.complete(entry.pending, front_bytes(bytes_, entry.reply_size), entry.is_whole);
   }
@@ -176,7 +183,7 @@ void WaitingReplies::release(Round round) {
   if (empty() || entries_.front().place.round > round) return;
   core_.turn.allow_borrowing(false);  // the bytes are freed before the io layer could write them
   do {
-    release_front();
+    release_front(true);
   } while (!empty() && entries_.front().place.round <= round);
   if (scratch_.capacity() > 2 * limits::kReadBytes) base::release(scratch_);
   entries_.trim(kKeptWaitingEntries);
@@ -190,7 +197,7 @@ void WaitingReplies::release_reads(Round round, InDoubtRequests& writes) {
     if (front_needs_copies()) {
       move_front(writes, false, core_.turn.now() + primary_->limits().wait_limit());
     } else if (entries_.front().place.round <= round) {
-      release_front();
+      release_front(false);
     } else {
       break;
     }
@@ -216,13 +223,13 @@ bool WaitingReplies::front_needs_copies() {
                                 .needs_copies(*core_.pools[primary_->pool()].plan, request);
 }
 
-void WaitingReplies::open_gate(const Entry& entry) {
+void WaitingReplies::open_gate(const Entry& entry, bool has_copies) {
   Link& link = *entry.gated;
   if (link.opening() != entry.place.connection || !link.is_gated)
     return;  // its loss has ended the request
   link.is_gated = false;
   link.wants_reading = true;
-  link.redis.is_carry_acked = true;
+  link.redis.is_carry_acked = has_copies || !has_pending_write(link);
   link.times.last_received = link.times.progress = core_.turn.now();
   core_.turn.attend(link);
   base::ByteChain bytes = std::move(link.gated_reply);

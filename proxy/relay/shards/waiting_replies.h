@@ -7,7 +7,8 @@
 //
 // A lent link is *gated* instead if it must not be read further: for a large reply, a slow client
 // or invalidations. It keeps the request and the reply. When the gate opens, the round also covers
-// the replies that the link had received by then.
+// the replies that the link had received by then. Below min_copies, it does so only if none of them
+// can be that of a write.
 //
 // Only the last piece of a large reply waits. The bytes of a client's replies count towards its
 // max_client_output. Above the queue's own bound, the primary takes no new commands.
@@ -24,6 +25,9 @@
 #include "proxy/relay/shards/in_doubt_requests.h"
 
 namespace quorate::relay {
+
+/// Returns true if a write on the link still lacks its reply.
+bool has_pending_write(const link::Link& link);
 
 class WaitingReplies {
  public:
@@ -84,10 +88,11 @@ class WaitingReplies {
   Entry take(bool is_acked);
   /// Returns the first `size` bytes of `chain` in one piece.
   std::string_view front_bytes(const base::ByteChain& chain, size_t size);
-  void release_front();
+  /// `has_copies` is false below min_copies.
+  void release_front(bool has_copies);
   /// Returns true if min_copies applies to the oldest entry.
   bool front_needs_copies();
-  void open_gate(const Entry& entry);
+  void open_gate(const Entry& entry, bool has_copies);
   /// Moves the oldest entry to `requests`, where it ends at `latest`; or closes its gated link.
   void move_front(InDoubtRequests& requests, bool is_timed_out,
                   base::Instant latest = base::kNever);
