@@ -58,7 +58,10 @@ bool ReplicaAcks::takes(Link& link, const ReplyPiece& piece) {
   if (session == nullptr) return false;
   if (pending.needs_no_acks) [[unlikely]] {
     // A failover may send a waiting read again, unless it knows of a later write.
-    if (!pending.is_write || !session->slots.is_open(session->last_waiting_slot)) return false;
+    // If a reload has removed the last rule, note_waiting() may have missed that read.
+    const bool may_follow_read =
+        !plan.has_other_consistency || session->slots.is_open(session->last_waiting_slot);
+    if (!pending.is_write || !may_follow_read) return false;
   } else if (plan.has_other_consistency) [[unlikely]] {
     if (const auto slot = core_.joins.slot_of(pending)) note_waiting(*session, *slot);
   }
