@@ -65,6 +65,7 @@ constexpr auto kWordsOfKinds = [] {
       {kOldObserver, "observer {}"},
 
       {kCouldNotJoin, "could not join: {}"},
+      {kMissedPoll, "does not answer the cluster's leader: {}"},
       {kSkippedCommands, "has skipped replicated commands {}"},
       {kAwaitsResetstat, "*CONFIG RESETSTAT*"},
       {kOtherMayHaveData,

@@ -64,6 +64,7 @@ enum class ErrorKind : uint8_t {
 
   // What the leader notes about a server in the map.
   kCouldNotJoin,
+  kMissedPoll,  ///< one late reply causes it, and the next poll can end it
   kSkippedCommands,
   kAwaitsResetstat,  ///< only a leader of release 0.3.0 writes it
   kOtherMayHaveData,

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "consensus/cluster/failover_mutation.h"
 #include "consensus/failover/admission.h"
 #include "consensus/failover/data_order.h"
@@ -181,7 +182,7 @@ void open_shard(ShardServers& servers, Election& election) {
   const ServerState* named = servers.seen(first);
   if (const PollStatus& poll_status = servers.poll_status(first);
       poll_status.miss && poll_status.miss != Miss::kRefused) {
-    election.block(first, "does not answer the cluster's leader: " + poll_status.why_missed);
+    election.block(first, base::text_of(base::ErrorKind::kMissedPoll, {poll_status.why_missed}));
   }
   if (!election.has_seen_all(servers) || waits_for_adopted_copy(servers, election)) return;
   if (named == nullptr || named->is_foreign) return;

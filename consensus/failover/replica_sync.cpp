@@ -197,7 +197,7 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
     Record& record = records_[backend];
     const PollStatus& poll_status = servers.poll_status(backend);
     if (poll_status.miss)
-      record.refusal = "does not answer the cluster's leader: " + poll_status.why_missed;
+      record.refusal = base::text_of(base::ErrorKind::kMissedPoll, {poll_status.why_missed});
     const ServerState* seen = servers.seen(backend);
     if (seen == nullptr || seen->is_loading || seen->is_switching_over) continue;
     if (record.run_id != seen->run_id) record = {.run_id = seen->run_id};

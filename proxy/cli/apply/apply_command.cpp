@@ -502,11 +502,12 @@ class Applier {
       has_matched = true;
       const auto unready = control::first_unready(map.value(), servers);
       if (!unready) return {.exit_code = kExitOk};
-      if (unready->is_copying) timeout = waited + 1min;
-      if (waited < (unready->refusal.empty() ? timeout : base::Duration(5s)))
-        return {.progress = "waiting: " + unready->text};
-      return {.exit_code = refuse(unready->text + (unready->refusal.empty() ? "" : ": ") +
-                                  unready->refusal)};
+      if (unready->is_copying && unready->refusal.empty()) timeout = waited + 1min;
+      const std::string why =
+          unready->text + (unready->refusal.empty() ? "" : ": ") + unready->refusal;
+      if (waited < (ends_wait(unready->refusal) ? base::Duration(5s) : timeout))
+        return {.progress = "waiting: " + why};
+      return {.exit_code = refuse(why)};
     };
     return await_job({.poll = poll, .interval = 100ms}, err_);
   }

@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "consensus/base/error.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/common/clock.h"
 #include "proxy/config/utf8.h"
@@ -61,6 +62,10 @@ int await_job(const Job& job, std::ostream& err) {
     if (status.exit_code) return *status.exit_code;
     job.cancel ? sleep_or_cancel(pause, job.cancel) : std::this_thread::sleep_for(pause);
   }
+}
+
+bool ends_wait(std::string_view refusal) {
+  return !refusal.empty() && !base::tells_of(refusal, base::ErrorKind::kMissedPoll);
 }
 
 std::optional<admin::StatusReply> poll_status(const std::string& admin) {

@@ -11,6 +11,7 @@
 #include <iosfwd>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "consensus/base/time.h"
 #include "proxy/admin/status_reply.h"
@@ -37,6 +38,10 @@ struct Job {
 
 /// Returns the exit code of the job's last status.
 int await_job(const Job& job, std::ostream& err);
+
+/// Returns true if the leader's note about a server (cluster::JoinRefusal) ends the wait for that
+/// server. A missed poll does not, because the server may answer the next one.
+bool ends_wait(std::string_view refusal);
 
 /// Returns the status page of the proxy, or nullopt if it does not answer. Prints nothing.
 std::optional<admin::StatusReply> poll_status(const std::string& admin);

@@ -173,18 +173,19 @@ Outstanding ask_for_outstanding(const std::string& admin, const ChangeReply& don
 }
 
 /// Returns the exit code. `done` is the proxy's reply to the change, with `awaits`.
-/// Gives up if the cluster refuses a server, or no switchover happens within a minute.
+/// Gives up if the cluster refuses a server, or nothing advances for a minute.
 int await_shard(const std::string& admin, const ChangeReply& done, std::ostream& err) {
   using namespace std::chrono_literals;
   base::Duration timeout = 1min;
   const auto poll = [&](base::Duration waited) -> JobStatus {
     const Outstanding left = ask_for_outstanding(admin, done);
     if (left.text.empty()) return {.exit_code = kExitOk};
-    if (left.is_copying) timeout = waited + 1min;
-    if (left.refusal.empty() && waited < timeout) return {.progress = "waiting: " + left.text};
+    if (left.is_copying && left.refusal.empty()) timeout = waited + 1min;
+    const std::string why =
+        left.text + (left.refusal.empty() ? "" : ": ") + config::printable(left.refusal);
+    if (!ends_wait(left.refusal) && waited < timeout) return {.progress = "waiting: " + why};
     return {.exit_code = kExitFailed,
-            .message = "quorate: " + left.text + (left.refusal.empty() ? "" : ": ") +
-                       config::printable(left.refusal) +
+            .message = "quorate: " + why +
                        "\nthe cluster keeps trying; quorate backend list shows the progress\n"};
   };
   return await_job({.poll = poll}, err);

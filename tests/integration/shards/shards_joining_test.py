@@ -1,12 +1,15 @@
 """Which servers may join a shard, what a join does to them, and what an operator can break."""
 
 import os
+import threading
+from concurrent.futures import ThreadPoolExecutor, wait
 from types import SimpleNamespace
 
 import harness
 from harness import HOST, free_port, newer_redis, slow, valkey, wait_until
 from harness.resp import Error, Resp
 from harness.shard_faults import VIEW, FaultsTest, ask, info, mark_with_view, setting, view_at
+from harness.tcp import TcpRelay
 
 RIGHTS = (
     "+@all",
@@ -169,6 +172,50 @@ class LargeData(FaultsTest):
         replica.thaw()
         self.wait_until_replicates(member, replica, primary)
         self.assertEqual(info(primary)["sync_full"], "1")
+
+
+class LateForTheLeader(TcpRelay):
+    """Holds the leader's polls back until `answers` is set. Health checks pass."""
+
+    def __init__(self, test, target):
+        self.answers = threading.Event()
+        super().__init__(test, target)
+        test.addCleanup(self.answers.set)
+
+    def requests(self, pieces, number):
+        for piece in pieces:
+            if b"q:leader:" in piece:
+                self.answers.wait()
+            yield piece
+
+
+@slow
+class MissedPolls(FaultsTest):
+    def check_wait(self, member, new, seconds, *words):
+        with ThreadPoolExecutor() as pool:
+            command = pool.submit(member.cli, *words, "--yes")
+            try:
+                self.wait_for_refusal(member, new, "does not answer the cluster's leader")
+                wait([command], seconds)
+            finally:
+                new.answers.set()
+            self.ok(command.result())
+        self.assertEqual(self.stage(member, new), "in-sync")
+
+    def test_backend_replace_waits_until_the_new_server_answers(self):
+        ((_, old),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
+        new = LateForTheLeader(self, self.shard_server().address)
+        self.check_wait(member, new, 1, "backend", "replace", old.address, new.address)
+
+    def test_apply_removes_a_server_when_the_one_that_replaces_it_has_answered(self):
+        ((primary, _),) = shards = self.shard_servers()
+        (member,) = self.found_with_shards(shards)
+        new = LateForTheLeader(self, self.shard_server().address)
+        member.change(do="backend add", pool="p", address=new.address, shard=self.shards(member)[0]["name"])
+        member.pools["p"]["backends"] = [[primary.address, new.address]]
+        member.write_config()
+        self.check_wait(member, new, 6, "apply", member.config)  # a refusal ends it after 5 s
 
 
 class Refusing(FaultsTest):

@@ -169,7 +169,7 @@ void CacheFailoverDriver::fail(cluster::BackendSerial server, const std::string&
   const Line& line = lines_[server];
   async_client_.end(line.connection);
   if (line.has_command)
-    end_command(server, {.failure = "does not answer the cluster's leader: " + why});
+    end_command(server, {.failure = base::text_of(base::ErrorKind::kMissedPoll, {why})});
 }
 
 void CacheFailoverDriver::end_command(cluster::BackendSerial server, const CacheResult& result) {

@@ -43,6 +43,7 @@ const std::map<ErrorKind, std::string_view> kTextsOfKinds = {
     {kLostItsDisk, "refused: member b has lost its disk: remove it from the cluster"},
     {kOldObserver, "observer o1 (quorate 0.3.0)"},
     {kCouldNotJoin, "could not join: its link stays down"},
+    {kMissedPoll, "does not answer the cluster's leader: no answer in time"},
     {kSkippedCommands, "has skipped replicated commands that it could not run"},
     {kAwaitsResetstat, "has skipped replicated commands: send it CONFIG RESETSTAT, then"},
     {kOtherMayHaveData,
