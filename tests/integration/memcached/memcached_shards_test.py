@@ -8,7 +8,7 @@ import struct
 import time
 import unittest.mock
 
-from harness import main, run, slow, wait_until
+from harness import QUORATE, main, run, slow, wait_until
 from harness.links import Links
 from harness.shards import ShardsTest
 from harness.tcp import TcpRelay
@@ -48,6 +48,11 @@ class Writer(Background):
     def go_on(self, rounds=50):
         goal = self.rounds + rounds
         wait_until(lambda: self.rounds >= goal, "the writer to go on")
+
+
+class LosesFlushes(TcpRelay):
+    def requests(self, pieces, number):
+        return (piece for piece in pieces if b"flush_all" not in piece)
 
 
 class MemcachedShards(ShardsTest):
@@ -343,6 +348,15 @@ class MemcachedShards(ShardsTest):
         self.assertEqual(proxy.set(b"k", b"x" * 200_000), [b"STORED"])
         self.warm(proxy, replica, {b"later": b"1"})
         self.assertIsNone(replica.item(b"k"))
+
+    @slow
+    def test_the_wait_for_a_replica_that_never_answers_its_flush_ends(self):
+        (member,), servers = self.start()
+        new = LosesFlushes(self, self.memcached().address)
+        words = "backend", "replace", servers[1].address, new.address, "--yes", "--admin", member.admin
+        done = run(QUORATE, *words, env=self.env, timeout=120)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn(f"quorate: {new.address} is syncing: does not answer the cluster's leader", done.stderr)
 
 
 if __name__ == "__main__":
