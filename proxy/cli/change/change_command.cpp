@@ -173,7 +173,7 @@ Outstanding ask_for_outstanding(const std::string& admin, const ChangeReply& don
 }
 
 /// Returns the exit code. `done` is the proxy's reply to the change, with `awaits`.
-/// Gives up if the cluster refuses a server, or nothing advances for a minute.
+/// Gives up if the cluster refuses a server, or after a minute in which no replica is syncing.
 int await_shard(const std::string& admin, const ChangeReply& done, std::ostream& err) {
   using namespace std::chrono_literals;
   base::Duration timeout = 1min;
