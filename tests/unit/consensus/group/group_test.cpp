@@ -587,7 +587,7 @@ TEST_CASE("the session of a proxy that is not heard ends within a second") {
 TEST_CASE("a leader that was held up for long ends nobody's session for that") {
   Pair pair;
   pair.pass(500ms);
-  pair.voter.now += 5s;
+  pair.voter.now += 2 * Options{}.observer_session_timeout;
   pair.voter.group.on_time(pair.voter.now);
   pair.voter.settle();
   CHECK(pair.voter.group.map().sessions.size() == 2);
