@@ -26,13 +26,8 @@ uint16_t backoff_tag(uint64_t hash) { return static_cast<uint16_t>(hash >> 48); 
 bool Admission::on_miss(uint64_t hash, uint32_t admit_after, base::Instant now) {
   uint32_t count = 1;
   if (admit_after > 1) {
-    if (++misses_since_halving_ > kMissesPerCount * admit_after ||
-        now >= halved_ + kHalveSketchEvery) {
-      const auto halvings = std::clamp<int64_t>((now - halved_) / kHalveSketchEvery, 1, 16);
-      for (uint16_t& one : counts_) one = static_cast<uint16_t>(one >> halvings);
-      misses_since_halving_ = 0;
-      halved_ = now;
-    }
+    ++misses_since_halving_;
+    halve_if_due(admit_after, now);
     count += misses(hash);
     raise(hash, count);
   }
@@ -48,9 +43,12 @@ uint16_t Admission::misses(uint64_t hash) const {
   return least;
 }
 
-void Admission::on_useful(uint64_t hash, uint32_t admit_after) {
+void Admission::on_useful(uint64_t hash, uint32_t admit_after, base::Instant now) {
   if (Backoff* backoff = find_backoff(hash)) *backoff = {};
-  if (admit_after > 1) raise(hash, admit_after);
+  if (admit_after == 1) return;
+  // After a time without misses, the overdue halvings would erase the new count.
+  halve_if_due(admit_after, now);
+  raise(hash, admit_after);
 }
 
 void Admission::on_useless(uint64_t hash, uint32_t admit_after) {
@@ -65,6 +63,15 @@ void Admission::on_too_large(uint64_t hash) { back_off(hash, kBackoffOfLargeRepl
 std::array<size_t, 4> Admission::places_of(uint64_t hash) {
   return {hash % kSketchCounts, (hash >> 16) % kSketchCounts, (hash >> 32) % kSketchCounts,
           (hash >> 47) % kSketchCounts};
+}
+
+void Admission::halve_if_due(uint32_t admit_after, base::Instant now) {
+  if (misses_since_halving_ <= kMissesPerCount * admit_after && now < halved_ + kHalveSketchEvery)
+    return;
+  const auto halvings = std::clamp<int64_t>((now - halved_) / kHalveSketchEvery, 1, 16);
+  for (uint16_t& one : counts_) one = static_cast<uint16_t>(one >> halvings);
+  misses_since_halving_ = 0;
+  halved_ = now;
 }
 
 void Admission::raise(uint64_t hash, uint32_t count) {

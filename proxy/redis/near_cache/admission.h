@@ -21,7 +21,7 @@ class Admission {
   uint16_t misses(uint64_t hash) const;
 
   /// The read's entry has paid for its fill, so the next miss may fill it again.
-  void on_useful(uint64_t hash, uint32_t admit_after);
+  void on_useful(uint64_t hash, uint32_t admit_after, base::Instant now);
   /// The next fill of the read waits for 2, 4 … 64 misses, unless `admit_after` is 1.
   void on_useless(uint64_t hash, uint32_t admit_after);
   /// The reply was too large. Reading it again is so costly that the backoff always applies.
@@ -35,6 +35,7 @@ class Admission {
   };
 
   static std::array<size_t, 4> places_of(uint64_t hash);
+  void halve_if_due(uint32_t admit_after, base::Instant now);
   void raise(uint64_t hash, uint32_t count);
   /// Returns nullptr if the read has no backoff.
   Backoff* find_backoff(uint64_t hash);

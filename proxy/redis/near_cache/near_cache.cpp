@@ -260,7 +260,7 @@ void NearCache::on_miss(PoolCache& cache, const Session& session, const CachedRe
     return;
   }
   if (read.key.size() + read.field.size() > kLongestCachedName || relay_.memory.is_tight()) return;
-  if (!cache.admits(read, relay_.turn.now()) || pool.plan->holds_reply_for(read.key)) return;
+  if (!cache.admits(read) || pool.plan->holds_reply_for(read.key)) return;
   if (read.command != RedisCommand::kGet && pool.plan->has_lease(read.key)) return;
 
   relay::WriteCounters& writes = *relay_.facts.writes;
@@ -300,7 +300,7 @@ void NearCache::on_plan() {
       continue;
     }
     if (cache == nullptr)
-      cache = std::make_unique<PoolCache>(relay_.pools[id], relay_.random.next());
+      cache = std::make_unique<PoolCache>(relay_.pools[id], relay_.turn, relay_.random.next());
     cache->set_capacity(static_cast<size_t>(size_of(*pools[id]) * granted / wanted));
   }
 }

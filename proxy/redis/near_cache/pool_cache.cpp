@@ -18,8 +18,8 @@ void PoolCache::set_capacity(size_t bytes) {
   evict_to_capacity();
 }
 
-bool PoolCache::admits(const CachedRead& read, base::Instant now) {
-  if (!admission_.on_miss(read.hash, admit_after(), now)) return false;
+bool PoolCache::admits(const CachedRead& read) {
+  if (!admission_.on_miss(read.hash, admit_after(), turn_.now())) return false;
   const CacheEntry* oldest = entries.oldest();
   const bool is_full =
       oldest != nullptr && entries.bytes() + entries.bytes() / entries.size() > capacity_;
@@ -46,7 +46,7 @@ void PoolCache::reject(CacheEntry& entry) {
 
 void PoolCache::end(CacheEntry& entry) {
   if (entry.hits >= kUsefulHits) {
-    admission_.on_useful(entry.hash, admit_after());
+    admission_.on_useful(entry.hash, admit_after(), turn_.now());
   } else {
     admission_.on_useless(entry.hash, admit_after());
   }

@@ -16,15 +16,15 @@ namespace quorate::redis {
 
 class PoolCache {
  public:
-  PoolCache(PoolRuntime& pool, uint64_t salt)
-      : entries(pool.counters.near_cache, salt), pool_(pool) {}
+  PoolCache(PoolRuntime& pool, const relay::Turn& turn, uint64_t salt)
+      : entries(pool.counters.near_cache, salt), pool_(pool), turn_(turn) {}
 
   bool is_on() const { return capacity_ != 0; }
   /// Sets the bound in bytes. 0 turns the cache off.
   void set_capacity(size_t bytes);
 
   /// Returns true if the read should get an entry. Counts a miss of the read.
-  bool admits(const CachedRead& read, base::Instant now);
+  bool admits(const CachedRead& read);
   /// Returns a new entry without a reply, or nullptr if even that is too large.
   CacheEntry* add(const CachedRead& read);
   /// Stores the entry's reply. That may evict any entry, also this one.
@@ -48,6 +48,7 @@ class PoolCache {
   void evict_to_capacity();
 
   PoolRuntime& pool_;
+  const relay::Turn& turn_;
   Admission admission_;
   size_t capacity_ = 0;
 };
