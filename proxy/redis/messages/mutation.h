@@ -20,7 +20,8 @@ enum class MessageMutation : uint16_t {
   kFormerSourcesStay,
   kIgnoreMissedViews,
   kSilentGap,
-  kFeedSurvivesResync,  // in the simulation's leader
+  kFeedSurvivesResync,   // in the simulation's leader
+  kPrimaryShowsOldView,  // in the simulation's primary
   kEnd,
 };
 

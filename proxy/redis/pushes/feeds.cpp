@@ -4,6 +4,7 @@
 #include <array>
 #include <chrono>
 
+#include "backends/redis/shard_poll.h"
 #include "backends/wire/own_spelling.h"
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/quorum/message_writer.h"
@@ -330,6 +331,29 @@ bool Feeds::publish_own(Backend& backend, std::string_view channel, std::string_
   relay_.requests.append(*link, bytes_);
   relay_.requests.expect(*link, {.detail = link->redis.database, .arrival = relay_.turn.now()});
   return true;
+}
+
+void Feeds::ask_for_view(Backend& backend, uint32_t join) {
+  link::Link* link = relay_.links.for_question(backend);
+  if (link == nullptr) return;
+  const uint16_t of_pool = relay_.backends.plan_of(backend.number()).database;
+  relay_.requests.select_database(*link, link::with_database(link->redis.database, 0));
+  if (of_pool != 0) relay_.requests.send_select(*link, 0);
+  bytes_.clear();
+  ask_for_mark(bytes_);
+  ++backend.counters.own_requests;
+  relay_.requests.send(
+      *link, bytes_, *this,
+      {.slot = join, .detail = link->redis.database, .arrival = relay_.turn.now()});
+  if (of_pool != 0) relay_.requests.send_select(*link, of_pool);
+}
+
+void Feeds::on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) {
+  // The question is repeated like a lost marker.
+  if (!piece.whole() || is_transient_error(piece.view())) return;
+  const auto mark = mark_in(piece.view());
+  shards_.on_view(relay_.backends.of(link), pending.slot,
+                  mark ? std::optional(mark->view) : std::nullopt);
 }
 
 bool Feeds::on_push(link::Link& link, const link::ReplyPiece& piece) {

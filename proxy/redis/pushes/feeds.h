@@ -86,6 +86,8 @@ class Feeds final : public Receiver {
   void pass_on(const link::Backend& backend, std::string_view event, bool is_from_replica);
   /// Returns false if the backend takes no request now. Publishes on a channel of the proxy.
   bool publish_own(link::Backend& backend, std::string_view channel, std::string_view text);
+  /// Reads the backend's mark for ShardFeeds::on_view(), if the backend takes a request now.
+  void ask_for_view(link::Backend& backend, uint32_t join);
   /// Returns true if the backend's feed is open, and has a SUBSCRIBE for each topic.
   bool has_sent_all(link::Backend& backend) {
     return backend.feed().state() != link::LinkState::kClosed && !feed_of(backend).behind;
@@ -104,6 +106,7 @@ class Feeds final : public Receiver {
   /// Sends PING or AUTH on an open feed. The reply is dropped, and has no time limit.
   void send_quietly(link::Backend& backend, std::string_view request);
 
+  void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   /// Takes everything that arrives on a feed.
   bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
   void on_feed_lost(link::Backend& backend, bool misses) override;

@@ -14,6 +14,7 @@ namespace {
 
 /// A silent primary is ejected after busy_timeout. Its failover gets this much more time.
 constexpr base::Duration kTimeForFailover = std::chrono::seconds(10);
+constexpr base::Duration kJoinPause = std::chrono::seconds(1);
 
 /// A proxy with an old plan publishes at the former primary, which does not replicate that any
 /// more. Under "async" nobody sends such a message again, so it goes to the front of `promoted`.
@@ -98,6 +99,7 @@ void ShardFeeds::ping_next(Handover& handover) {
 void ShardFeeds::adopt(Shard& shard, const PoolPlan& pool, const relay::ShardPlan& plan) {
   if (!shard.servers.empty() && shard.servers.front() != plan.primary)
     shard.lacks_primary_since = base::kNever;
+  if (std::exchange(shard.view, plan.view) != plan.view) shard.next_join = {};
   shard.pool = pool.id;
   shard.has_standbys = pool.consistency != cluster::Consistency::kAll;
   shard.handover.reset();
@@ -165,9 +167,29 @@ void ShardFeeds::on_confirmed(const link::Backend& backend, bool is_complete) {
   server.request = 0;
   server.gets_markers = true;
   FeedMerger& merger = server.shard->merger;
-  if (!merger.has(backend.number()) && !is_standby(backend))
+  if (!merger.has(backend.number()) && !is_standby(backend)) {
     merger.join(backend.number(), last_marker_ + 1);
+    if (backend.number() != server.shard->servers.front())
+      server.shard->unchecked_join = ++last_join_;
+  }
   run(*server.shard);
+}
+
+// In a newer view, a replica may be joining. It can then have a full resync that spares its feeds.
+void ShardFeeds::on_view(const link::Backend& backend, uint32_t join,
+                         std::optional<uint32_t> view) {
+  Shard* shard = shard_of(backend);
+  if (shard == nullptr || shard->servers.front() != backend.number() || shard->unchecked_join == 0)
+    return;
+  if (!view || *view > shard->view) {
+    for (const cluster::BackendId id : std::span(shard->servers).subspan(1)) {
+      if (!shard->merger.is_source(id)) shard->merger.remove(id);
+    }
+    shard->next_join = relay_.turn.now() + kJoinPause;
+  }
+  if (join == shard->unchecked_join || !shard->merger.has_joiner()) shard->unchecked_join = 0;
+  send_marker(*shard);
+  run(*shard);
 }
 
 void ShardFeeds::on_answered(const link::Backend& backend, uint64_t request) {
@@ -222,7 +244,8 @@ void ShardFeeds::on_switchover(Shard& shard, const link::Backend& backend, std::
     shard.switchover_marker = ++last_marker_;
     const auto replicas = std::span(shard.servers).subspan(1);
     for (const cluster::BackendId id : replicas) {
-      if (servers_[id].gets_markers && !merger.has(id)) merger.join(id, last_marker_);
+      if (shard.has_standbys && servers_[id].gets_markers && !merger.has(id))
+        merger.join(id, last_marker_);
     }
     // The primary's next events may be those of a replica, and no other feed would show that.
     if (std::ranges::none_of(replicas, [&merger](auto id) { return merger.has(id); }))
@@ -286,6 +309,10 @@ void ShardFeeds::add_feeds(Shard& shard) {
     const bool is_in_place = shard.merger.has(id) || is_standby(relay_.backends[id]);
     if (server.request != 0 || (server.gets_markers && is_in_place)) continue;
     if (!feeds_.has_sent_all(relay_.backends[id])) continue;
+    if (server.gets_markers && id != shard.servers.front() && relay_.turn.now() < shard.next_join) {
+      relay_.turn.wake_at(shard.next_join);
+      continue;
+    }
     if (channel_.empty())
       base::append_number(channel_.append(cluster::kAckChannelPrefix), relay_.random.next());
     server.request = feeds_.send_own(relay_.backends[id], "SUBSCRIBE", channel_);
@@ -311,9 +338,11 @@ void ShardFeeds::send_marker(Shard& shard) {
   if (shard.handover) return;
   // The primary's feed would miss the marker. Its reply, or its timeout, runs the shard again.
   if (shard.merger.is_source(primary) && !servers_[primary].gets_markers) return;
-  shard.merger.on_marker_sent(++last_marker_, relay_.turn.now());
-  // A marker that cannot be sent is like one that is lost.
-  feeds_.publish_own(relay_.backends[primary], channel_, std::to_string(last_marker_));
+  // A request that cannot be sent is like a marker that is lost.
+  shard.merger.on_marker_sent(last_marker_ + 1, relay_.turn.now());
+  if (shard.unchecked_join != 0)
+    return feeds_.ask_for_view(relay_.backends[primary], shard.unchecked_join);
+  feeds_.publish_own(relay_.backends[primary], channel_, std::to_string(++last_marker_));
 }
 
 // --- commands that wait ---

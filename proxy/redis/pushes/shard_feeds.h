@@ -52,6 +52,8 @@ class ShardFeeds {
   /// `request` is the number of the feed's last answered request.
   void on_answered(const link::Backend& backend, uint64_t request);
   void on_feed_lost(const link::Backend& backend);
+  /// The reply to Feeds::ask_for_view(). `view` is empty if the server has shown none.
+  void on_view(const link::Backend& backend, uint32_t join, std::optional<uint32_t> view);
   /// `is_local` means that each server makes such messages itself. REQUIRES: merges(backend).
   void on_message(const link::Backend& backend, std::string_view message, bool is_local);
   /// Takes a message on one of the proxies' own channels.
@@ -77,6 +79,9 @@ class ShardFeeds {
   struct Shard {
     cluster::PoolId pool{};
     std::vector<cluster::BackendId> servers;  // the primary, and then the awaited replicas
+    uint32_t view = 0;
+    uint32_t unchecked_join = 0;  // a replica's last join, until the primary has shown its view
+    base::Instant next_join{};    // after the primary has shown a newer view, or none
     bool has_standbys = false;
     bool is_switching_over = false;
     FeedMerger merger;
@@ -122,6 +127,7 @@ class ShardFeeds {
   std::vector<Server> servers_;  // by BackendId
   std::string channel_;          // of this worker's markers
   FeedMerger::Marker last_marker_ = 0;
+  uint32_t last_join_ = 0;
 };
 
 }  // namespace quorate::redis

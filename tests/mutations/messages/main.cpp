@@ -22,6 +22,7 @@ constexpr auto kFaults = std::to_array<kit::Fault>({
     {kIgnoreMissedViews, "ignore-missed-views", "a worker that has missed views trusts its feed"},
     {kSilentGap, "silent-gap", "subscribers stay when the last source is lost"},
     {kFeedSurvivesResync, "feed-survives-resync", "the leader leaves a joining replica's feeds"},
+    {kPrimaryShowsOldView, "join-in-old-view", "a feed joins although the worker has an old map"},
 });
 static_assert(kFaults.size() + 1 == static_cast<size_t>(kEnd) - static_cast<size_t>(kNone));
 

@@ -5,6 +5,7 @@
 #include "backends/wire/resp_request.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "consensus/cluster/data_mark.h"
 #include "proxy/redis/messages/mutation.h"
 #include "tests/simulation/relay/plans.h"
 
@@ -51,6 +52,11 @@ bool Shard::serve(simulation::Socket& socket) {
   } else if (name == "publish") {
     execute(server, {{"", words[1]}, words[2]});
     socket.to_relay += ":1\r\n";
+  } else if (name == "getrange") {
+    const bool is_old = base::mutated(redis::MessageMutation::kPrimaryShowsOldView);
+    const cluster::Origin origin{{1, 1}, cluster::PoolSerial{1}, "pool", "shard"};
+    wire::append_bulk(socket.to_relay,
+                      to_text(cluster::DataMark{.view = is_old ? 1 : view_, .origin = origin}));
   } else if (name == "ping") {
     wire::append_command(socket.to_relay, {"pong", words.size() > 1 ? words[1] : ""});
   } else if (name == "echo") {

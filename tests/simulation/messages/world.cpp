@@ -50,6 +50,7 @@ class World {
   void inject_fault();
   void heal(Server& server);
   void recover();
+  void settle(int rounds);
   void adopt_plan();
   bool move_bytes(Socket& socket);
   void end_turn();
@@ -64,7 +65,7 @@ class World {
   const bool verbose_;
   const bool overlaps_ = one_in(2);  ///< a fault may come before the shard has recovered
   const std::vector<uint64_t> swarm_ =
-      kit::draw_swarm(kit::kinds_below<uint64_t>(overlaps_ ? 11 : 7), random_);
+      kit::draw_swarm(kit::kinds_below<uint64_t>(overlaps_ ? 12 : 7), random_);
   const bool has_patterns_ = one_in(2);
   Shard shard_{random_, 2 + random_.below(2)};
   simulation::RelayLoop loop_;
@@ -158,6 +159,13 @@ void World::inject_fault() {
       shard_.announce(shard_.primary(), {{"", "__keyevent@0__:expired"}, "key"});
       run_steps(600);
       return break_connections(shard_.primary());
+    case 9:  // the worker's only source has a second full resync while it joins
+      recover();
+      gets_plans_ = server.is_linked = false;
+      for (int step = 0; step < 3; ++step) shard_.manage(server);
+      settle(4);
+      server.is_linked = false;
+      return break_connections(shard_.primary());
     default:  // the worker reaches only replicas, and one of them needs a full resync
       gets_plans_ = server.is_linked = false;
       break_connections(shard_.primary());
@@ -178,7 +186,12 @@ void World::recover() {
   gets_plans_ = true;
   while (!shard_.is_healthy()) shard_.manage(any_server());
   while (!shard_.plans.empty()) adopt_plan();
-  for (int round = 0; round < 12; ++round) {
+  settle(12);
+}
+
+/// Runs the worker and the servers, but not the leader. REQUIRES: no server has a fault.
+void World::settle(int rounds) {
+  for (int round = 0; round < rounds; ++round) {
     let_pass(300ms);
     for (bool has_moved = true; std::exchange(has_moved, false); end_turn()) {
       for (Socket* socket : links_) has_moved = move_bytes(*socket) || has_moved;
