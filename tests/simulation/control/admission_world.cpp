@@ -632,7 +632,12 @@ class AdmissionWorld {
     group_.say("the first address leads to its own server");
     note_redundancy();
     Server& server = servers_.back();
-    restart(server, server.data.owner == serial_of(0) ? Data() : server.data);
+    const ClusterMap& map = group_.latest();
+    // After a flush, the server may have got the mark again, but not the marker.
+    const bool has_only_mark =
+        !server.data.marker &&
+        server.data.mark.origin == origin_of(map, map.backends.at(serial_of(0)));
+    restart(server, server.data.owner == serial_of(0) || has_only_mark ? Data() : server.data);
   }
 
   // ---- The checks.
