@@ -141,11 +141,12 @@ class Switchover(Case):
                 break
         self.assertLessEqual(keys, set(found))
         new_primary = self.client(self.primary_of(self.members[0], self.servers[0]).address)
-        wait_until(lambda: b"cmd=monitor" in new_primary.ask("CLIENT", "LIST"), "the monitor to move")
+        # The flag O marks a monitor. Its last command may be the proxy's PING.
+        wait_until(lambda: b"flags=O" in new_primary.ask("CLIENT", "LIST"), "the monitor to move")
         other.ask("GET", "the end")
         self.assertTrue(any(b"the end" in monitor.read() for _ in range(100_000)))
         direct = self.client(former.address)
-        wait_until(lambda: direct.ask("CLIENT", "LIST").count(b"cmd=monitor") == 0, "the old links to close")
+        wait_until(lambda: direct.ask("CLIENT", "LIST").count(b"flags=O") == 0, "the old links to close")
 
 
 class Failure(Case):
