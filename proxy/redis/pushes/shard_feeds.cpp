@@ -16,6 +16,12 @@ namespace {
 constexpr base::Duration kTimeForFailover = std::chrono::seconds(10);
 constexpr base::Duration kJoinPause = std::chrono::seconds(1);
 
+void remove_joiners(FeedMerger& merger, std::span<const cluster::BackendId> servers) {
+  for (const cluster::BackendId id : servers) {
+    if (!merger.is_source(id)) merger.remove(id);
+  }
+}
+
 /// A proxy with an old plan publishes at the former primary, which does not replicate that any
 /// more. Under "async" nobody sends such a message again, so it goes to the front of `promoted`.
 void keep_late_messages(MessageQueue& former, MessageQueue& promoted) {
@@ -182,9 +188,7 @@ void ShardFeeds::on_view(const link::Backend& backend, uint32_t join,
   if (shard == nullptr || shard->servers.front() != backend.number() || shard->unchecked_join == 0)
     return;
   if (!view || *view > shard->view) {
-    for (const cluster::BackendId id : std::span(shard->servers).subspan(1)) {
-      if (!shard->merger.is_source(id)) shard->merger.remove(id);
-    }
+    remove_joiners(shard->merger, std::span(shard->servers).subspan(1));
     shard->next_join = relay_.turn.now() + kJoinPause;
   }
   if (join == shard->unchecked_join || !shard->merger.has_joiner()) shard->unchecked_join = 0;
@@ -243,6 +247,8 @@ void ShardFeeds::on_switchover(Shard& shard, const link::Backend& backend, std::
     shard.switchover = text;
     shard.switchover_marker = ++last_marker_;
     const auto replicas = std::span(shard.servers).subspan(1);
+    // This marker has not waited for the primary's view.
+    if (shard.unchecked_join != 0) remove_joiners(merger, replicas);
     for (const cluster::BackendId id : replicas) {
       if (shard.has_standbys && servers_[id].gets_markers && !merger.has(id))
         merger.join(id, last_marker_);
