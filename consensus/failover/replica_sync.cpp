@@ -57,6 +57,14 @@ bool needs_its_link(const ShardServers& servers, cluster::BackendSerial backend,
          servers.now() - since < kLongestCatchUp;
 }
 
+/// Returns true if a worker with an old map may still read its own view at the primary. That worker
+/// would rely on a joining replica for messages (docs/internals/messages.md).
+/// REQUIRES: the primary is sound.
+bool may_show_old_view(const ShardServers& servers) {
+  const ServerState& primary = *servers.sound_primary();
+  return primary.hides_view || (primary.view != 0 && primary.view < servers.shard().view);
+}
+
 /// Returns true if the poll shows all writes of the server, so that its admission stays right.
 bool are_writes_known(const cluster::Shard& shard, cluster::BackendSerial backend,
                       const ServerState& seen) {
@@ -335,6 +343,9 @@ void ReplicaSync::connect(ShardServers& servers, Attempt& attempt, const ServerS
     fail(servers, attempt, "its primary answers " + servers.poll_status(primary).refusal);
   } else if (has_refused(backend, replica_of)) {
     fail(servers, attempt, "it answers " + servers.poll_status(backend).refusal);
+  } else if (may_show_old_view(servers)) {
+    if (has_refused(primary, WriteView{}))
+      fail(servers, attempt, "its primary answers " + servers.poll_status(primary).refusal);
   } else if (!servers.is_done(primary, attempt.password_sent)) {
     attempt.password_sent = servers.command(primary, set_password);
   } else if (servers.clear(backend)) {

@@ -21,6 +21,27 @@ TEST_CASE_FIXTURE(ScriptedShard, "a server that restarts with a diverged one may
   CHECK(has_got<Detach>(kB) == has_restarted);
 }
 
+TEST_CASE_FIXTURE(ScriptedShard,
+                  "a replica joins only when the primary shows the view that has dropped it") {
+  open_with_copy();
+  ++shard().view;
+  SUBCASE("the primary refuses the view") {
+    refusals[kA] = WriteView{};
+    pass(2s);
+    check_report(kB, "its primary answers NOPERM");
+  }
+  SUBCASE("the primary hides its view") {
+    a.hides_view = true;
+    pass(1s);
+  }
+  CHECK_FALSE(has_got<ReplicaOf>(kB));
+  refusals.clear();
+  a.hides_view = false;
+  pass(11s);
+  CHECK(a.mark.view == shard().view);
+  CHECK(has_got<ReplicaOf>(kB));
+}
+
 TEST_CASE_FIXTURE(ScriptedShard, "a join that fails is withdrawn, and the report says why") {
   open();
   base::Duration time = 1s;
