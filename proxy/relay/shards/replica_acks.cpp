@@ -129,6 +129,9 @@ bool ReplicaAcks::on_push(Link& link, const ReplyPiece& piece) {
 }
 
 void ReplicaAcks::take_requests(Link& link, LinkLoss loss) {
+  // No server executes an incomplete upload, so the new primary may get it in any mode.
+  if (core_.primaries.has_other_primary(core_.backends.of(link)))
+    core_.uploads.dispatch_again(link);
   if (link.backend() >= servers_.size()) return;
   if (link.kind() != link::LinkKind::kMain && !link.is_lent()) return;
   const Server& server = servers_[link.backend()];
