@@ -158,9 +158,8 @@ size_t remove_meta_flag(char* reply, size_t size, char letter) {
 }
 
 bool is_plain_stats_topic(std::string_view topic) {
-  constexpr auto kPlain =
-      std::to_array<std::string_view>({"", "settings", "items", "slabs", "sizes", "conns",
-                                       "extstore", "reset", "detail on", "detail off"});
+  constexpr auto kPlain = std::to_array<std::string_view>(
+      {"", "settings", "items", "slabs", "sizes", "extstore", "reset", "detail on", "detail off"});
   return std::ranges::find(kPlain, topic) != kPlain.end();
 }
 

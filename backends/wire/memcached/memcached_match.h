@@ -47,8 +47,9 @@ bool binary_reply_matches(std::string_view request, std::string_view reply);
 /// from the first line of a meta reply by shifting the preceding bytes over the flag.
 size_t remove_meta_flag(char* reply, size_t size, char letter);
 
-/// Returns false if memcached 1.6 does not have this `stats` topic, or if the reply would show raw
-/// keys, which may contain line ends. `topic` is the text after the word "stats".
+/// Returns false if memcached 1.6 does not have this `stats` topic, or if the reply may contain
+/// stray line ends. They come from raw keys, or in "conns" from the bytes that memcached reads
+/// behind a socket path of 26 bytes or more. `topic` is the text after the word "stats".
 bool is_plain_stats_topic(std::string_view topic);
 
 }  // namespace quorate::wire

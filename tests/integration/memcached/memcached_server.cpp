@@ -38,7 +38,7 @@ int try_connect(const std::string& path) {
 }  // namespace
 
 MemcachedServer::MemcachedServer() {
-  char folder[] = "/tmp/memcached-test-XXXXXX";
+  char folder[] = "/tmp/mc-XXXXXX";  // a longer path would spoil `stats conns`: memcached_match.h
   if (mkdtemp(folder) == nullptr) fail("mkdtemp");
   folder_ = folder;
   path_ = folder_ + "/socket";
