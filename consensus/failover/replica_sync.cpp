@@ -58,11 +58,20 @@ bool needs_its_link(const ShardServers& servers, cluster::BackendSerial backend,
 }
 
 /// Returns true if a worker with an old map may still read its own view at the primary. That worker
-/// would rely on a joining replica for messages (docs/internals/messages.md).
-/// REQUIRES: the primary is sound.
+/// would rely on a joining replica for messages (docs/internals/messages.md). It checks no MAC.
 bool may_show_old_view(const ShardServers& servers) {
-  const ServerState& primary = *servers.sound_primary();
-  return primary.hides_view || (primary.view != 0 && primary.view < servers.shard().view);
+  const ServerState* primary = servers.sound_primary();
+  return primary != nullptr && (primary->hides_view || (primary->mark.view != 0 &&
+                                                        primary->mark.view < servers.shard().view));
+}
+
+std::string reason_for_standstill(const ShardServers& servers, const ServerState* seen) {
+  if (seen == nullptr) return "it does not answer";
+  if (!may_show_old_view(servers))
+    return "it gets no link to its primary (see its log, and replicate_from)";
+  const std::string& refusal = servers.poll_status(servers.shard().primary.backend).refusal;
+  return refusal.empty() ? "its primary does not show the shard's view"
+                         : "its primary answers " + refusal;
 }
 
 /// Returns true if the poll shows all writes of the server, so that its admission stays right.
@@ -296,12 +305,8 @@ void ReplicaSync::pursue(ShardServers& servers, const cluster::ShardReplica& rep
     attempt.has_synced = attempt.replica_of_sent != 0;
     return servers.hurry(backend, kWhileLinking);
   }
-  if (servers.now() - attempt.progress_at >= kLongestStandstill) {
-    return fail(servers, attempt,
-                seen == nullptr
-                    ? "it does not answer"
-                    : "it gets no link to its primary (see its log, and replicate_from)");
-  }
+  if (servers.now() - attempt.progress_at >= kLongestStandstill)
+    return fail(servers, attempt, reason_for_standstill(servers, seen));
   if (seen == nullptr || servers.sound_primary() == nullptr) return;
   if (!servers.is_done(backend, attempt.replica_of_sent)) return connect(servers, attempt, *seen);
   if (!seen->is_linked) return await_link(servers, attempt, *seen);
@@ -332,6 +337,7 @@ void ReplicaSync::connect(ShardServers& servers, Attempt& attempt, const ServerS
     attempt.progress_at = servers.now();
     return;
   }
+  if (may_show_old_view(servers)) return;
   const auto has_refused = [&](cluster::BackendSerial server, const ServerAction& action) {
     const PollStatus& poll_status = servers.poll_status(server);
     return !poll_status.refusal.empty() && poll_status.refused_action == action.index() &&
@@ -343,9 +349,6 @@ void ReplicaSync::connect(ShardServers& servers, Attempt& attempt, const ServerS
     fail(servers, attempt, "its primary answers " + servers.poll_status(primary).refusal);
   } else if (has_refused(backend, replica_of)) {
     fail(servers, attempt, "it answers " + servers.poll_status(backend).refusal);
-  } else if (may_show_old_view(servers)) {
-    if (has_refused(primary, WriteView{}))
-      fail(servers, attempt, "its primary answers " + servers.poll_status(primary).refusal);
   } else if (!servers.is_done(primary, attempt.password_sent)) {
     attempt.password_sent = servers.command(primary, set_password);
   } else if (servers.clear(backend)) {

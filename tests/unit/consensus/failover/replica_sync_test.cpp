@@ -25,15 +25,19 @@ TEST_CASE_FIXTURE(ScriptedShard,
                   "a replica joins only when the primary shows the view that has dropped it") {
   open_with_copy();
   ++shard().view;
-  SUBCASE("the primary refuses the view") {
-    refusals[kA] = WriteView{};
-    pass(2s);
-    check_report(kB, "its primary answers NOPERM");
+  refusals[kA] = WriteView{};
+  std::string words = "its primary answers NOPERM";
+  SUBCASE("the primary refuses the view") {}
+  SUBCASE("its old mark has no MAC") {
+    map.cluster_version = 4;
+    shard().mark_key = {1, 2};
   }
   SUBCASE("the primary hides its view") {
     a.hides_view = true;
-    pass(1s);
+    words = "its primary does not show the shard's view";
   }
+  pass(11s);
+  check_report(kB, words);
   CHECK_FALSE(has_got<ReplicaOf>(kB));
   refusals.clear();
   a.hides_view = false;
