@@ -36,8 +36,10 @@ void Uploads::begin(Session& session, Link& link, std::string_view bytes, Reques
     return;
   }
   const link::Backend& backend = backends_.of(link);
-  session.large->is_kept =
-      primaries_.has_failover_target(backend) || backends_.migration_of(backend).state;
+  // A replica that is not in sync yet may take over before the upload has ended.
+  const bool may_switch_over =
+      primaries_.is_in_shard(backend) && backends_.pool_of(link).plan->has_shard_replicas();
+  session.large->is_kept = may_switch_over || backends_.migration_of(backend).state;
   // An upload keeps no sent bytes, so the link's earlier requests cannot be retried either.
   if (!session.large->is_kept) release_sent(link);
   requests_.append(link, bytes);
