@@ -48,7 +48,7 @@ bool binary_reply_matches(std::string_view request, std::string_view reply);
 size_t remove_meta_flag(char* reply, size_t size, char letter);
 
 /// Returns false if memcached 1.6 does not have this `stats` topic, or if the reply may contain
-/// stray line ends. They come from raw keys, or in "conns" from the bytes that memcached reads
+/// extra line ends. They come from raw keys, or in "conns" from the bytes that memcached reads
 /// behind a socket path of 26 bytes or more. `topic` is the text after the word "stats".
 bool is_plain_stats_topic(std::string_view topic);
 
